@@ -108,7 +108,7 @@ export class Leases {
     return await this.#backend.timeToLive(this.#dialect.check(checks.leaseId, 'id', id), { ...call, keys });
   }
 
-  /** Returns the IDs of all leases. Beyond a million, Quorate omits those of keys with `ttlMs`. */
+  /** Returns the IDs of all leases. Beyond a million, or fewer with a small heap, Quorate omits those of keys with `ttlMs`. */
   async list(options?: CallOptions): Promise<readonly bigint[]> {
     return await this.#backend.list(this.#dialect.options('list', options, CALL));
   }

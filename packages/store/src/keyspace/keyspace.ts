@@ -75,7 +75,7 @@ export class Keyspace {
   constructor(platform: Platform, slabBytes: number) {
     this.slabs = new Slabs(platform, slabBytes);
     this.keys = new KeyTable(platform);
-    this.leases = new Leases(this.keys);
+    this.leases = new Leases(platform, this.keys);
     this.versions = new Versions(this.slabs, this.keys);
     this.tree = new Tree(this.versions);
     this.record = new RecordReader(this.versions);

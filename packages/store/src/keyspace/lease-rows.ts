@@ -9,6 +9,7 @@
  */
 import { assert } from '@quorate/common/assert';
 import { HashIndex } from '../bytes/hash-index.js';
+import type { Platform } from '../model/platform.js';
 import type { LeaseId, LeaseInfo } from '../model/types.js';
 
 /** The number of a block, followed by SLOT_BITS for the slot in that block. */
@@ -93,8 +94,8 @@ function mix(value: number): number {
   return twice ^ (twice >>> 16);
 }
 
-function hashOf(low: number, high: number): number {
-  return mix(low ^ mix(high));
+function hashOf(low: number, high: number, seed: number): number {
+  return mix(low ^ mix(high ^ seed));
 }
 
 /** The leases of one moment, in grant order. */
@@ -116,6 +117,7 @@ export class FrozenGrants {
 }
 
 export class LeaseRows<Extra extends Owned = Owned> {
+  readonly #seed: number;
   readonly #moved: (row: Row) => void;
   /** Blocks by their number. */
   readonly #blocks: (Block<Extra> | undefined)[] = [undefined];
@@ -131,14 +133,16 @@ export class LeaseRows<Extra extends Owned = Owned> {
   size = 0;
 
   /** Calls `moved` with the new number of each row that a merge has moved. */
-  constructor(moved: (row: Row) => void = () => {}) {
+  constructor({ hashSeed = 0 }: Platform, moved: (row: Row) => void = () => {}) {
+    this.#seed = hashSeed;
     this.#moved = moved;
   }
 
   /** Returns NO_ROW if there is no such lease. */
   find(lease: LeaseId): Row {
     ID[0] = lease;
-    return ID[0] === lease ? this.#byId.find(hashOf(HALVES[0] as number, HALVES[1] as number), this.#hasId) : NO_ROW;
+    if (ID[0] !== lease) return NO_ROW;
+    return this.#byId.find(hashOf(HALVES[0] as number, HALVES[1] as number, this.#seed), this.#hasId);
   }
 
   /** Adds a lease with a new id. The row's fields are 0, and the lease's user is that of the extra which the caller sets. */
@@ -326,6 +330,6 @@ export class LeaseRows<Extra extends Owned = Owned> {
   }
 
   #hashOf(row: Row): number {
-    return hashOf(this.field(row, ID_LOW), this.field(row, ID_HIGH));
+    return hashOf(this.field(row, ID_LOW), this.field(row, ID_HIGH), this.#seed);
   }
 }

@@ -13,6 +13,7 @@
  * keyspace.ts reports every change.
  */
 import { assert } from '@quorate/common/assert';
+import type { Platform } from '../model/platform.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
 import { type KeyHandle, type KeyTable, PACKED_BYTES_MAX } from './key-table.js';
@@ -44,6 +45,9 @@ export const PACKED_LEASE_BYTES = 116;
 /** The part of PACKED_LEASE_BYTES that is on the heap. */
 export const PACKED_LEASE_HEAP_BYTES = 8;
 
+/** A list may have one lease for so many bytes of the heap's limit. Its objects then take about a quarter of the heap. */
+const HEAP_BYTES_PER_LISTED = 1000;
+
 /** No key has this handle. */
 const NO_KEY = 0;
 
@@ -68,14 +72,12 @@ class KeySet {
 
 export class Leases {
   readonly #keys: KeyTable;
-  readonly #rows: LeaseRows<KeySet> = new LeaseRows((row) => {
-    this.#heapOf(row).moved(row);
-    if (this.#isAbandoned(row)) this.#abandoned.moved(row);
-  });
-  readonly #granted: RowHeap = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
-  readonly #ofKeys: RowHeap = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+  readonly #listedMax: number;
+  readonly #rows: LeaseRows<KeySet>;
+  readonly #granted: RowHeap;
+  readonly #ofKeys: RowHeap;
   /** The key leases that have no key. They all have priority 0, so each change takes O(1). */
-  readonly #abandoned: RowHeap = new RowHeap(this.#rows, ABANDONED_POSITION_FIELD);
+  readonly #abandoned: RowHeap;
   /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
   readonly #holders: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUse }> = new Map();
   /** Number of KeySets, of their keys, and the sum of their `copiedBytes`. */
@@ -95,8 +97,16 @@ export class Leases {
    */
   readonly left: LeaseId[] = [];
 
-  constructor(keys: KeyTable) {
+  constructor(platform: Platform, keys: KeyTable) {
     this.#keys = keys;
+    this.#listedMax = Math.min(LEASES_MAX, (platform.heapBytes ?? Infinity) / HEAP_BYTES_PER_LISTED);
+    this.#rows = new LeaseRows(platform, (row) => {
+      this.#heapOf(row).moved(row);
+      if (this.#isAbandoned(row)) this.#abandoned.moved(row);
+    });
+    this.#granted = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+    this.#ofKeys = new RowHeap(this.#rows, DEADLINE_POSITION_FIELD);
+    this.#abandoned = new RowHeap(this.#rows, ABANDONED_POSITION_FIELD);
   }
 
   get size(): number {
@@ -180,9 +190,9 @@ export class Leases {
     return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
-  /** Yields the leases that a list shows. Beyond LEASES_MAX it omits the key leases, because their objects might not fit the heap. */
+  /** Yields the leases that a list shows. A long list omits the key leases, because no quota has kept room on the heap for their objects. */
   *listed(): Generator<LeaseInfo, void> {
-    if (this.size > LEASES_MAX) yield* this.due(Infinity, -Infinity, Infinity);
+    if (this.size > this.#listedMax) yield* this.due(Infinity, -Infinity, Infinity);
     else for (const row of this.#rows) yield this.#rows.info(row);
   }
 

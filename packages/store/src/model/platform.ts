@@ -1,4 +1,4 @@
-/** The interface to runtime-specific helpers: a fast checksum, and conversions between bytes and strings. */
+/** The interface to runtime-specific helpers: a fast checksum, and conversions between bytes and strings, and facts about the process. */
 export interface Platform {
   /** CRC-32 (IEEE, as in zlib) of `bytes`, continuing from `seed` (0 to begin). An unsigned 32-bit integer. */
   crc32(bytes: Uint8Array, seed: number): number;
@@ -13,4 +13,8 @@ export interface Platform {
   readonly compare?: (left: Uint8Array, right: Uint8Array) => number;
   /** Allocates an uninitialised array: the caller must write every byte. Throws a RangeError unless `bytes` is a non-negative integer. */
   allocate(bytes: number): Uint8Array;
+  /** A 32-bit integer that clients cannot guess, so that they cannot choose ids with one hash. No result depends on it. */
+  readonly hashSeed?: number;
+  /** Limit of the JavaScript heap, if there is one. No result of a command depends on it. */
+  readonly heapBytes?: number;
 }

@@ -24,11 +24,15 @@ abstract class EntrySink implements StateSink {
   protected entries = 0;
   /** Whether to drop the entries that a compaction at `revision` would remove. */
   protected isCompacting = false;
-  readonly #leases: LeaseRows = new LeaseRows();
+  readonly #leases: LeaseRows;
   /** Pending output: the bytes of this array from #start up to #end. */
   #source: Uint8Array = EMPTY;
   #start = 0;
   #end = 0;
+
+  constructor(platform: Platform) {
+    this.#leases = new LeaseRows(platform);
+  }
 
   abstract header(...header: Parameters<StateSink['header']>): void;
 
@@ -95,7 +99,7 @@ export class StateSummary extends EntrySink {
   hash = 0;
 
   constructor(platform: Platform) {
-    super();
+    super(platform);
     this.#platform = platform;
     this.isCompacting = true;
   }
@@ -121,7 +125,7 @@ export class StateCopy extends EntrySink {
   hadAlarm = false;
 
   constructor(platform: Platform, raiseBy: number, write: (piece: Uint8Array) => void) {
-    super();
+    super(platform);
     this.#platform = platform;
     this.#raiseBy = raiseBy;
     this.#write = write;

@@ -1,6 +1,6 @@
 /** Tests the leases that live in typed arrays: against a model, through snapshots and sweeps, and for their limits and their charge. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { mock, test } from 'node:test';
 import { apply, del, load, platform, put, serialise } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import {
@@ -12,7 +12,9 @@ import {
   type LeaseInfo,
   Store,
 } from '../../src/index.js';
+import { LeaseRows } from '../../src/keyspace/lease-rows.js';
 import { compareByDeadline, lastingMs, PACKED_LEASE_BYTES } from '../../src/keyspace/leases.js';
+import { hasRoomForSlot } from '../../src/write/take-slot.js';
 
 const lasting = (key: string, lease: LeaseId, ttlMs = 60_000) =>
   put(key, '', { lease, update: { computation: undefined, ttlMs } });
@@ -214,6 +216,47 @@ test('packed leases take no more memory than they are charged, whichever of them
     assert.ok(leases.allocatedBytes <= leases.bytesAt(7) + 65_536, `${leases.allocatedBytes} bytes`);
   }
   leases.check();
+});
+
+test('ids that were chosen to share a hash are spread by the seed', () => {
+  const mix = (value: number): number => {
+    const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
+    const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+    return twice ^ (twice >>> 16);
+  };
+  const readsWith = (hashSeed: number): number => {
+    const rows = new LeaseRows({ ...platform, hashSeed });
+    const idOf = (high: number): LeaseId => (BigInt(high) << 32n) | BigInt(mix(high) >>> 0);
+    for (let high = 1; high <= 1_000; high++) rows.add(lastingMs(idOf(high), 1_000, 0));
+    const field = mock.method(rows, 'field');
+    assert.equal(rows.id(rows.find(idOf(1_000))), idOf(1_000));
+    return field.mock.callCount();
+  };
+  assert.ok(readsWith(0) >= 1_000);
+  assert.equal(readsWith(12_345), 2);
+});
+
+test('the list omits the leases of keys if the heap is too small for it', () => {
+  const store = new Store({ ...platform, heapBytes: 100_000 });
+  store.raiseClusterVersion(7);
+  apply(store, grant(-1n));
+  for (let number = 1; number < 100; number++) apply(store, lasting(name(number), BigInt(number)));
+  assert.equal(store.leases().length, 100);
+  apply(store, lasting(name(100), 100n));
+  assert.deepEqual(store.leases(), [store.lease(-1n)]);
+});
+
+test('rate limits get half of the heap limit, whether their names are short or long', () => {
+  for (const length of [10, 900]) {
+    const store = open(7);
+    for (let lease = 1n; ; lease++) {
+      const update = { computation: undefined, ttlMs: 1_000, slots: 5 };
+      const check = put(`quorate/limits/${`${lease}`.padEnd(length, 'x')}/`, '', { lease, update });
+      if (!hasRoomForSlot(store, check, { bytes: 1e9, heapBytes: 100_000 - store.heapBytes })) break;
+      assert.equal(apply(store, check).kind, 'put');
+    }
+    assert.ok(store.heapBytes > 48_000 && store.heapBytes < 52_000, `${store.heapBytes} bytes`);
+  }
 });
 
 test('the cost of a put covers the promotion of its lease', () => {

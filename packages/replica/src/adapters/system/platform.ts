@@ -1,4 +1,5 @@
 /** Implements Platform for Node.js. */
+import { getHeapStatistics } from 'node:v8';
 import { crc32 as nativeCrc32 } from 'node:zlib';
 import type { Platform } from '../../seams/index.js';
 
@@ -91,4 +92,6 @@ export const nodePlatform: Platform = {
   writeLatin1,
   compare: (left, right) => Buffer.compare(left, right),
   allocate,
+  hashSeed: Math.floor(Math.random() * 2 ** 32),
+  heapBytes: getHeapStatistics().heap_size_limit || Number.POSITIVE_INFINITY,
 };
