@@ -218,20 +218,23 @@ test('packed leases take no more memory than they are charged, whichever of them
   leases.check();
 });
 
+/** Without a seed, the low half of such an id cancels its high half in the hash. */
+function collidingId(high: number): LeaseId {
+  const once = Math.imul(high ^ (high >>> 16), 0x85ebca6b);
+  const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
+  return (BigInt(high) << 32n) | BigInt((twice ^ (twice >>> 16)) >>> 0);
+}
+
+/** Counts the fields that a search for the last of 1,000 such ids reads. */
+function readsWith(hashSeed: number): number {
+  const rows = new LeaseRows({ ...platform, hashSeed });
+  for (let high = 1; high <= 1_000; high++) rows.add(lastingMs(collidingId(high), 1_000, 0));
+  const field = mock.method(rows, 'field');
+  assert.equal(rows.id(rows.find(collidingId(1_000))), collidingId(1_000));
+  return field.mock.callCount();
+}
+
 test('ids that were chosen to share a hash are spread by the seed', () => {
-  const mix = (value: number): number => {
-    const once = Math.imul(value ^ (value >>> 16), 0x85ebca6b);
-    const twice = Math.imul(once ^ (once >>> 13), 0xc2b2ae35);
-    return twice ^ (twice >>> 16);
-  };
-  const readsWith = (hashSeed: number): number => {
-    const rows = new LeaseRows({ ...platform, hashSeed });
-    const idOf = (high: number): LeaseId => (BigInt(high) << 32n) | BigInt(mix(high) >>> 0);
-    for (let high = 1; high <= 1_000; high++) rows.add(lastingMs(idOf(high), 1_000, 0));
-    const field = mock.method(rows, 'field');
-    assert.equal(rows.id(rows.find(idOf(1_000))), idOf(1_000));
-    return field.mock.callCount();
-  };
   assert.ok(readsWith(0) >= 1_000);
   assert.equal(readsWith(12_345), 2);
 });
