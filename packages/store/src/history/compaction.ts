@@ -27,6 +27,8 @@ import type { Key } from '../model/types.js';
 
 /** Garbage collection measures its work in keys visited. Moving this many bytes of records counts as visiting one key. */
 const MOVED_BYTES_PER_KEY = 4096;
+/** Removing a key searches the tree twice, and counts as visiting this many more keys. A mass expiry leaves nothing but such keys. */
+const REMOVAL_KEYS = 3;
 
 /** The tombstones of keys that were removed from the tree together. */
 interface Removed {
@@ -122,7 +124,7 @@ export class Sweeper {
         }
         this.#keyspace.pin(head, true);
       }
-      if (keys.isInSparsePage(versions.keyHandle(head))) this.#moveKey(head);
+      if (keys.isInSparsePage(versions.keyHandle(head))) this.#budget -= this.#keyspace.moveKey(head);
       cursor.next();
     }
     return true;
@@ -165,17 +167,10 @@ export class Sweeper {
     this.#budget -= Math.floor(this.#keyspace.moveRecord(version) / MOVED_BYTES_PER_KEY);
   }
 
-  /** Moves a key to the page that receives new keys. The chain has all versions that a reader can reach, so the old slot is free at once. */
-  #moveKey(head: Version): void {
-    const { keys, versions } = this.#keyspace;
-    const old = versions.keyHandle(head);
-    this.#budget -= versions.setKey(head, keys.add(keys.text(old)));
-    keys.free(old);
-  }
-
   /** Removes a key whose only version is a compacted tombstone. */
   #remove(key: Key, tombstone: Version): void {
     const keyspace = this.#keyspace;
+    this.#budget -= REMOVAL_KEYS;
     keyspace.tree.locate(key);
     keyspace.tree.remove();
     const revision = keyspace.versions.modRevision(tombstone);

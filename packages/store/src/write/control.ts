@@ -19,7 +19,7 @@ import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
-import type { FrozenGrants } from '../keyspace/grant-order.js';
+import type { FrozenGrants } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
@@ -179,7 +179,7 @@ export class Control {
     if (lease === NO_LEASE) return 'lease-not-found';
     if (operation.ttlSeconds > LEASE_TTL_SECONDS_MAX) return 'lease-ttl-too-large';
     if (this.leases.has(lease)) return 'lease-exists';
-    if (this.leases.size >= LEASES_MAX) return 'no-space';
+    if (this.leases.countedAt(this.clusterVersion) >= LEASES_MAX) return 'no-space';
     const ttlSeconds = Math.max(1, operation.ttlSeconds);
     const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
     const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= LEASE_USER_VERSION;

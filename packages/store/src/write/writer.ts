@@ -62,7 +62,7 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
-type Time = Pick<Control, 'keyTimeMs' | 'leftMs'>;
+type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion'>;
 
 /** A value precomputed during validation, and the key version that it was computed from. */
 interface Computed {
@@ -252,7 +252,7 @@ export class Writer {
     const { leases } = this.#keyspace;
     if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
     this.#grantsMax++;
-    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax);
+    const code = grantRefusal(this.#keyspace, lease, this.#grantsMax, this.#time.clusterVersion);
     return code && refusal(code);
   }
 
@@ -500,14 +500,13 @@ export class Writer {
   /** Deletes the keys of a revoked or expired lease, in key order [E28]. */
   deleteLeased(lease: LeaseId): void {
     const { leases, tree } = this.#keyspace;
-    const attached = leases.keysNow(lease);
-    const span = leases.span(lease);
-    if (span === undefined) return;
-    if (attached.size < this.#markedKeysMin) {
+    if (leases.keyCountNow(lease) < this.#markedKeysMin) {
       for (const key of leases.keysOf(lease).toArray()) this.#deleteLive(key);
       return;
     }
-    const all = attached.toArray();
+    const span = leases.span(lease);
+    if (span === undefined) return;
+    const all = leases.keysNow(lease).toArray();
     const keys = leases.expandAt === undefined ? all : stillLive(tree.root, all, span);
     leases.clear(lease);
     if (keys.length > 0) this.#deleteLargeLease(keys, span);
