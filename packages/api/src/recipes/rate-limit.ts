@@ -50,7 +50,7 @@ const LISTED_MAX = 64;
 const SPARSE = 0.75;
 
 const NO_ROOM =
-  "rate limits keep a key for each allowed call, and may take half of the room that other data leaves; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
+  'rate limits keep a key for each allowed call, and may take half of the room that other data leaves; lower count and perMs together, or raise the quota';
 
 const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1) };
 

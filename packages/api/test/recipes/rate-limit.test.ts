@@ -30,7 +30,7 @@ test('limits are refused with advice while other writes still have room', async 
     const results = await Promise.allSettled(Array.from({ length: 100 }, call));
     failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
   }
-  await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /algorithm: 'token-bucket'/ });
+  await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /lower count and perMs together/ });
   assert.ok((await store.kv.range({ prefix: 'quorate/limits/', limit: 1 })).count > 2_000);
   assert.equal((await store.rateLimit('reached', reached)).allowed, false);
   await store.kv.put('order', 'x'.repeat(400_000));
