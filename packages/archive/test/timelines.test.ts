@@ -18,6 +18,7 @@ import {
   proveRetention,
   readCatalog,
   readTimelines,
+  restorable,
   type TimelineRecord,
 } from '../src/index.js';
 import { at, id, inMemory, LATEST, momentAt, restore, timelineOf, Writer } from './history.js';
@@ -437,4 +438,13 @@ test('retention keeps the full before a dispute, however many follow, and prunin
   assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
   await fill(archive, childOf('1', '2', 100, 30, 30));
   await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
+});
+
+test('a restore does not stop short of the entries that its catalog has seen', async () => {
+  const { archive, bucket } = inMemory();
+  const last = await fill(archive, timelineOf('1'));
+  const catalog = await readCatalog(archive);
+  bucket.files.delete(last);
+  const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+  assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
 });

@@ -190,6 +190,8 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]):
     if (earliest !== undefined && record?.parent?.timeline === timeline.id)
       proofs.push({ index: record.parent.lastIndex, source: `the record of timeline ${id}` });
   }
+  // A bucket whose listings lag may show the plan less than it has shown the catalog.
+  proofs.push({ index: timeline.lastIndex, source: 'an earlier listing' });
   return proofs;
 }
 
