@@ -39,6 +39,8 @@ interface Run {
   readonly options: UndoOptions;
   readonly store: ClientStore;
   readonly prefix: Buffer;
+  /** The id of the cluster that was compared. */
+  readonly clusterId: bigint;
 }
 
 interface Comparison {
@@ -58,7 +60,7 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
   const context = contextOf(io, options);
   const prefix = bytesOfArgument(options.prefix);
   await withStore(io, options, async (store) => {
-    const run = { context, options, store, prefix };
+    const run = { context, options, store, prefix, clusterId: await clusterIdOf(store) };
     await checkPermissions(run);
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
@@ -73,8 +75,25 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     await warnOfQueues(run, plan);
     if (isInDoubt && (options.yes === true || io.ask === undefined)) throw new CliFailure(EXIT.failed, IN_DOUBT);
     if (options.yes !== true) await confirm(io, plan);
+    await requireSameCluster(run, comparison, 'nothing was changed');
     await carryOut(run, comparison);
   });
+}
+
+async function clusterIdOf({ client }: ClientStore, call?: { readonly deadlineMs: number }): Promise<bigint> {
+  return (await client.cluster.members({ linearizable: false, ...call })).clusterId;
+}
+
+/** The client follows its endpoints to a restored cluster, which may lack writes that the old one has acknowledged. */
+async function requireSameCluster(
+  { context, store, clusterId }: Run,
+  { plan, source, revision }: Comparison,
+  outcome: string,
+): Promise<void> {
+  // A cluster that is away has not been replaced yet.
+  if ((await clusterIdOf(store, { deadlineMs: PROBE_MS }).catch(() => clusterId)) === clusterId) return;
+  if (source === 'history') save(context.io, revision, 'were to be put back', new Unwritten(plan).drain());
+  throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced since the comparison: ${outcome}`);
 }
 
 /** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
@@ -286,6 +305,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   process.off('exit', saveRest);
   try {
     if (isSaved) saveRest();
+    await requireSameCluster(run, comparison, `it may lack some of the ${written} keys that were put back`);
   } finally {
     removeHandlers();
   }

@@ -204,9 +204,10 @@ test('a protecting setting that the environment has lost is reported, without it
 const outputOf = (joint: string): string =>
   delivered(Buffer.from(YAML_BLOCKS.join('\n').replace('\n  client-cert-auth', joint)), 'file', ofConfigFile).output;
 
+const said = (section: string): string =>
+  delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
+
 test('a key of TLS that has lost its value or its space is named', () => {
-  const said = (section: string): string =>
-    delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
   assert.match(said('{auto-tls: true, client-cert-auth:true}'), /client-cert-auth needs a space/);
   assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
 });

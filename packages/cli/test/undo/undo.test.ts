@@ -254,6 +254,27 @@ test('an undo that is interrupted or refused half-way saves the rest, and does n
   }
 });
 
+test('an undo fails, and saves its plan, if the cluster is replaced before or during its writes', async (t) => {
+  for (const sameCalls of [1, 2]) {
+    const { store, undo } = await started(t);
+    const revision = await fill(store, many(3));
+    await store
+      .txn()
+      .do(op.delete({ prefix: 'a/' }))
+      .commit();
+    let calls = 0;
+    const prototype = Object.getPrototypeOf(store.client.cluster) as ClientStore['client']['cluster'];
+    const members = t.mock.method(prototype, 'members', async () => ({
+      clusterId: ++calls > sameCalls ? 2n : 1n,
+      members: [],
+    }));
+    const { code, err } = await undo(revision, ['--yes']);
+    members.mock.restore();
+    assert.deepEqual([code, await contents(store)], [1, sameCalls === 1 ? {} : many(3)]);
+    assert.match(err, /old values of 3 keys.*restored or replaced/s);
+  }
+});
+
 test("an undo keeps to the server's limits, and a key that fits no transaction holds up no other", async (t) => {
   const { store, undo, address } = await started(t, { requestBytesMax: 4_000, txnOperationsMax: 20 });
   const values = { ...many(30), 'a/0003': 'x'.repeat(3_000), 'a/0004': 'x'.repeat(3_000) };

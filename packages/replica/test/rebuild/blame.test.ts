@@ -4,6 +4,8 @@ import { test } from 'node:test';
 import type { CheckRecord, CheckResult } from '../../src/core/members/check-record.js';
 import { blame, type NamedFull } from '../../src/rebuild/blame.js';
 
+const memberOf = async ({ index }: NamedFull): Promise<number> => (index < 30 ? 1 : 2);
+
 /** Member 1 has uploaded the fulls 10 and 20, and member 2 the full 40, which they do not lead to. */
 async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> {
   const fulls = [10, 20, 40].map((index) => ({ index, name: `full ${index}` }) as NamedFull);
@@ -17,7 +19,6 @@ async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> 
     differing: [],
     clusterVersion: 6,
   };
-  const memberOf = async ({ index }: NamedFull): Promise<number> => (index < 30 ? 1 : 2);
   const { doubted, disputed } = (await blame({ fulls, unmatched: fulls[2], checks: [check], memberOf })) ?? {};
   return { doubted, disputed: disputed?.toSorted() };
 }
