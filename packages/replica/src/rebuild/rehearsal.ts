@@ -79,7 +79,7 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   const isRecorded = await record(archive, timeline.id, to, warnings);
   // A full that gaps part from all others has been compared with nothing.
   const compared = stretches.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
-  const { index, revision, timeMs } = stretches[0]?.fulls[0] as NamedFull;
+  const { index, revision, timeMs } = (stretches[0] as Stretch).fulls[0] as NamedFull;
   const [from, keys] = [{ index, revision, timeMs }, state.store.keyCount];
   return {
     timeline: timeline.id,
