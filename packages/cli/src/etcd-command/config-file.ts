@@ -48,6 +48,9 @@ const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
   ['peertlsinfo', 'use peer-transport-security, and peer-crl-file at the top level'],
 ]);
 
+/** The keys that keep out a client or a peer with no certificate, or with the wrong one. */
+const PROTECTING = /(?:transport-security|client-cert-auth|trusted-ca-file|allowed-cn|allowed-hostname|crl-file)$/;
+
 const NANOSECONDS_PER_MS = 1e6;
 /** Every word of etcd's keys. */
 const KEY_NAMES: ReadonlySet<string> = new Set(
@@ -134,10 +137,15 @@ function readEntry(key: string, { name, line, items }: Entry, reading: Reading):
     errors.push(`${file} line ${line}: ${visible} has an invisible character, such as a no-break space: remove it`);
     return;
   }
-  // Inside braces, `key:value` without a space is a key that has no value.
-  const glued = items?.length === 0 ? keysIn(name)[0] : undefined;
-  if (glued !== undefined) errors.push(`${file} line ${line}: ${glued} needs a space behind its colon`);
-  else if (items?.length === 0 && isProtecting(key)) warnings.push(`${place} is empty, and counts as not set`);
+  // Inside braces, `key:value` or `key=value` is an unknown key that has no value.
+  if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && key.includes('-transport-security.'))
+    errors.push(`${place} is unknown and has no value: put a colon and a space between a key and its value`);
+  else if (
+    items?.every(({ source }) => /^['"]*$/.test(source)) === true &&
+    PROTECTING.test(key) &&
+    !REFUSED_KEYS.has(key)
+  )
+    warnings.push(`${place} is empty, and counts as not set`);
   if (items?.length === 0) return;
   const swallowed = items?.flatMap(({ source }) => keysIn(source))[0];
   if (REFUSED_KEYS.has(key)) errors.push(`${place} is refused: ${REFUSED_KEYS.get(key)}`);
@@ -163,11 +171,6 @@ function keysIn(text: string): readonly string[] {
   return [...KEY_NAMES].filter(
     (key) => spaced.includes(`${key}: `) || (key.includes('-') && spaced.includes(` ${key}:`)),
   );
-}
-
-/** Whether the key is one of those that keep a client or a peer without a certificate out. */
-function isProtecting(key: string): boolean {
-  return /^(?:client|peer)-transport-security(?:\.(?:client-cert-auth|trusted-ca-file))?$/.test(key);
 }
 
 function isSection(key: string): boolean {

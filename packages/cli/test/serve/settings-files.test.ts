@@ -208,7 +208,9 @@ const said = (section: string): string =>
   delivered(Buffer.from(`client-transport-security: ${section}`), 'file', ofConfigFile).output;
 
 test('a key of TLS that has lost its value or its space is named', () => {
-  assert.match(said('{auto-tls: true, client-cert-auth:true}'), /client-cert-auth needs a space/);
+  for (const joint of [':', '=', ' '])
+    assert.match(said(`{auto-tls: true, client-cert-auth${joint}true}`), /is unknown and has no value/);
+  assert.match(said('{trusted-ca-file: [""]}'), /trusted-ca-file is empty/);
   assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
 });
 
