@@ -50,9 +50,9 @@ export interface Audit {
 /** Only the server's own user may read the file. */
 const FILE_MODE = 0o600;
 
-/** Maximum characters buffered for a slow disk. Further lines are dropped and counted. */
+/** Maximum bytes buffered for a slow disk. Further lines are dropped and counted. */
 const WAITING_MAX = 16 * 1024 * 1024;
-/** Writes with a long line wait while this many characters are buffered or reserved. One more such line fits below WAITING_MAX. */
+/** Writes with a long line wait while about this many bytes are buffered or reserved. One more such line fits below WAITING_MAX. */
 const RESERVED_MAX = 4 * 1024 * 1024;
 /** A write with a description of up to this length never waits. */
 const SHORT_MAX = 1024;
@@ -70,8 +70,7 @@ function lineOf(fields: object): string {
 }
 
 /** Unlike appendFile(), which takes a turn of the event loop for each 512 KiB, this function keeps up when the member is busy. */
-async function append(path: string, text: string): Promise<void> {
-  const bytes = Buffer.from(text);
+async function append(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, 'a', FILE_MODE);
   try {
     for (let at = 0; at < bytes.length; ) at += (await file.write(bytes, at)).bytesWritten;
@@ -81,7 +80,7 @@ async function append(path: string, text: string): Promise<void> {
 }
 
 /** Writes a batch of lines. */
-type Append = (text: string) => Promise<void>;
+type Append = (bytes: Buffer) => Promise<void>;
 
 type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
 
@@ -109,7 +108,8 @@ export class AuditLog implements Audit {
   linesLost = 0;
   readonly #target: string | Append;
   readonly #failed: (error: Error) => void;
-  #waiting: string[] = [];
+  /** The lines wait outside the heap, which the store may have filled. */
+  #waiting: Buffer[] = [];
   #waitingLength = 0;
   #reservedLength = 0;
   /** Settles when the last write that waits for capacity has been served. */
@@ -161,7 +161,8 @@ export class AuditLog implements Audit {
 
   get #hasCapacity(): boolean {
     const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
-    return isStalled || this.#waitingLength + this.#reservedLength <= RESERVED_MAX;
+    // Writes in progress keep their descriptions on the heap, so they are bounded even then.
+    return (isStalled ? 0 : this.#waitingLength) + this.#reservedLength <= RESERVED_MAX;
   }
 
   #hold(length: number): Release {
@@ -178,8 +179,9 @@ export class AuditLog implements Audit {
       this.#lose(1);
       return;
     }
-    this.#waiting.push(line);
-    this.#waitingLength += line.length;
+    const bytes = Buffer.from(line);
+    this.#waiting.push(bytes);
+    this.#waitingLength += bytes.length;
     this.#writing ??= this.#write();
   }
 
@@ -213,17 +215,17 @@ export class AuditLog implements Audit {
   }
 
   /**
-   * Empties the buffer and returns its text. If lines were dropped, the text begins with a record that says how many.
+   * Empties the buffer and returns its lines. If lines were dropped, they begin with a record that says how many.
    *
    * A newline precedes that record, to end any partial line that a failed write left in the file.
    */
-  #take(): string {
+  #take(): Buffer {
     const time = new Date().toISOString();
     const gap = this.#gap === 0 ? '' : `\n${JSON.stringify({ time, lostLines: this.#gap })}\n`;
-    const text = this.#waiting.length === 0 ? '' : gap + this.#waiting.join('');
+    const bytes = Buffer.concat([Buffer.from(gap), ...this.#waiting]);
     this.#waiting = [];
     this.#waitingLength = 0;
-    return text;
+    return bytes;
   }
 
   #lose(lines: number): void {

@@ -68,9 +68,9 @@ export class LineOutput {
   }
 
   /** Queues whole lines of any length, and settles when they have been written. The caller must await that before its next call. */
-  writeWhole(lines: string): Promise<void> {
+  writeWhole(lines: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.#waiting.push({ bytes: Buffer.from(lines), done: (error) => (error === null ? resolve() : reject(error)) });
+      this.#waiting.push({ bytes: lines, done: (error) => (error === null ? resolve() : reject(error)) });
       if (!this.#isBusy) this.#writeWaiting();
     });
   }

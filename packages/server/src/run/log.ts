@@ -77,7 +77,7 @@ function writeToStandardError(onLost: (lines: number) => void): (line: string) =
 }
 
 /** Writes lines of the audit log between those of the log. See LineOutput.writeWhole(). */
-export function appendToLog(lines: string): Promise<void> {
+export function appendToLog(lines: Buffer): Promise<void> {
   return sharedOutput(() => {}).writeWhole(lines);
 }
 

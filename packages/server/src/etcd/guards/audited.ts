@@ -153,7 +153,10 @@ function auditedUnary(
       const recording: typeof reply = {
         mayRun: (admitted) => {
           if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
-          return line.mayRun(admitted);
+          if (line.mayRun(admitted)) return true;
+          // A write that waits keeps no description on the heap. It comes here again when it runs.
+          [fields, isWhole] = [startOf(fields) as Fields | undefined, false];
+          return false;
         },
         queued: (candidate, mustWait) => {
           fields = { ...fields, ...fieldsOf(candidate) };
