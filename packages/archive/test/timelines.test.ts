@@ -21,7 +21,7 @@ import {
   restorable,
   type TimelineRecord,
 } from '../src/index.js';
-import { at, id, inMemory, LATEST, momentAt, restore, timelineOf, Writer } from './history.js';
+import { at, id, inMemory, LATEST, momentAt, OTHER_KEY, restore, timelineOf, Writer } from './history.js';
 
 /** A timeline that began at `second`, from its parent's entry `index`. */
 function childOf(parent: string, digit: string, second: number, index: number, lastIndex = 20): TimelineRecord {
@@ -447,4 +447,23 @@ test('a restore does not stop short of the entries that its catalog has seen', a
   bucket.files.delete(last);
   const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
   assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
+});
+
+test("beside a copy with a longer log, only the chosen writer's files and notes say where the log ends", async () => {
+  for (const keys of [undefined, [OTHER_KEY]]) {
+    const { archive, bucket } = inMemory();
+    const last = await fill(archive, timelineOf('1'));
+    const copy = new Writer(inMemory(keys, bucket).archive, 'b');
+    copy.textOf = (index) => `copy ${index}`;
+    await copy.log(5, 30);
+    for (const [digit, index] of [
+      ['a', 20],
+      ['b', 30],
+    ] as const)
+      await noteEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
+    const options = { writers: [id('a')] };
+    assert.deepEqual((await restore(archive, LATEST, options)).span, [0, 20]);
+    bucket.files.delete(last);
+    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);
+  }
 });

@@ -178,21 +178,28 @@ async function filesFor(
   return { files, afterGap: waiting.toSorted((one, other) => one.first - other.first)[0] };
 }
 
-function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[]): Proof[] {
+function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[], side: Side): Proof[] {
   const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full ${name}` }));
+  // A bucket whose listings lag may show the plan less than it has shown the catalog.
+  const listed = timeline.runs.reduce(
+    (most, { writer, last }) => Math.max(most, Math.min(last, side.limitOf(writer))),
+    0,
+  );
+  const listing = { index: listed, source: 'an earlier listing' };
+  const isForked = timeline.forks.length > 0 || timeline.runs.some(({ last }) => last > listed);
+  const ends = timeline.notes.ends.filter(({ writer }) => !isForked || side.limitOf(writer) === Infinity);
+  const end = ends.at(-1);
+  const noted = end === undefined ? [] : [{ index: end.index, source: `the note of writer ${end.writer}` }];
   // After a fork, a rehearsal or a child may know the other side.
-  if (timeline.forks.length > 0) return proofs;
+  if (isForked) return [...proofs, ...noted, listing];
   if (timeline.rehearsal !== undefined) proofs.push({ index: timeline.rehearsal.index, source: 'the last rehearsal' });
-  const end = timeline.notes.ends.at(-1);
-  if (end !== undefined) proofs.push({ index: end.index, source: `the note of writer ${end.writer}` });
+  proofs.push(...noted);
   for (const { id, record, earliest } of catalog.timelines) {
     // Only a full vouches for a record.
     if (earliest !== undefined && record?.parent?.timeline === timeline.id)
       proofs.push({ index: record.parent.lastIndex, source: `the record of timeline ${id}` });
   }
-  // A bucket whose listings lag may show the plan less than it has shown the catalog.
-  proofs.push({ index: timeline.lastIndex, source: 'an earlier listing' });
-  return proofs;
+  return [...proofs, listing];
 }
 
 function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: Target): Generator<string> {
@@ -245,7 +252,7 @@ export async function planRead(
     spareFull: newest === full ? usable[usable.indexOf(full) - 1] : newest,
     ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
-    proofs: proofsOf(catalog, timeline, fulls),
+    proofs: proofsOf(catalog, timeline, fulls, side),
     doubts: [...doubtsOf(catalog, timeline, full, newestAt(timeline.fulls, target))],
     warnings: [...warningsOf(catalog, timeline, side, target)],
   };
