@@ -13,6 +13,7 @@ import { BeforeHistory, revisionOf, wholeSecond } from '../keys/past.js';
 import type { PastOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
 import { type Difference, isWrite, type Keys, type Kind, Plan } from './plan.js';
+import { type Identity, identityNow, missingWrites } from './same-cluster.js';
 import { save } from './saving.js';
 import { Unwritten, write } from './writing.js';
 
@@ -39,8 +40,8 @@ interface Run {
   readonly options: UndoOptions;
   readonly store: ClientStore;
   readonly prefix: Buffer;
-  /** The id of the cluster that was compared. */
-  readonly clusterId: bigint;
+  /** The cluster before the comparison. */
+  readonly identity: Identity;
 }
 
 interface Comparison {
@@ -60,7 +61,7 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
   const context = contextOf(io, options);
   const prefix = bytesOfArgument(options.prefix);
   await withStore(io, options, async (store) => {
-    const run = { context, options, store, prefix, clusterId: await clusterIdOf(store) };
+    const run = { context, options, store, prefix, identity: await store.client.maintenance.status() };
     await checkPermissions(run);
     const comparison = await withProgress(io, { label: 'comparing', unit: 'keys' }, (progress) =>
       compare(run, progress),
@@ -75,25 +76,29 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     await warnOfQueues(run, plan);
     if (isInDoubt && (options.yes === true || io.ask === undefined)) throw new CliFailure(EXIT.failed, IN_DOUBT);
     if (options.yes !== true) await confirm(io, plan);
-    await requireSameCluster(run, comparison, 'nothing was changed');
+    await requireSameCluster(run, comparison, false);
     await carryOut(run, comparison);
   });
 }
 
-async function clusterIdOf({ client }: ClientStore, call?: { readonly deadlineMs: number }): Promise<bigint> {
-  return (await client.cluster.members({ linearizable: false, ...call })).clusterId;
-}
-
-/** The client follows its endpoints to a restored cluster, which may lack writes that the old one has acknowledged. */
-async function requireSameCluster(
-  { context, store, clusterId }: Run,
-  { plan, source, revision }: Comparison,
-  outcome: string,
-): Promise<void> {
-  // A cluster that is away has not been replaced yet.
-  if ((await clusterIdOf(store, { deadlineMs: PROBE_MS }).catch(() => clusterId)) === clusterId) return;
-  if (source === 'history') save(context.io, revision, 'were to be put back', new Unwritten(plan).drain());
-  throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced since the comparison: ${outcome}`);
+/**
+ * The client follows its endpoints to a restored or forced cluster, which may lack writes that the old one has acknowledged. `isDone` means
+ * that the whole plan was written. Only an election calls for a look at the keys, because programs may have deleted some again.
+ */
+async function requireSameCluster(run: Run, { plan, source, revision }: Comparison, isDone: boolean): Promise<void> {
+  const { context, store, prefix, identity } = run;
+  const { clusterId, raftTerm } = await identityNow(store, identity);
+  const isReplaced = clusterId !== identity.clusterId;
+  if (!isReplaced && (!isDone || raftTerm === identity.raftTerm)) return;
+  const all = (): Difference[] => [...plan].filter(isWrite);
+  const missing = isReplaced ? all() : await missingWrites(store, prefix, plan).catch(all);
+  if (missing.length === 0) return;
+  if (source === 'history') save(context.io, revision, 'may be missing', missing);
+  const change = isReplaced ? 'has been restored or replaced' : 'has had an election';
+  throw new CliFailure(
+    EXIT.failed,
+    `the cluster ${change} since the comparison, and ${missing.length} keys may not be as they were at revision ${revision}`,
+  );
 }
 
 /** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
@@ -305,7 +310,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   process.off('exit', saveRest);
   try {
     if (isSaved) saveRest();
-    await requireSameCluster(run, comparison, `it may lack some of the ${written} keys that were put back`);
+    await requireSameCluster(run, comparison, !isUnfinished && tooLarge.length === 0);
   } finally {
     removeHandlers();
   }

@@ -254,6 +254,31 @@ test('an undo that is interrupted or refused half-way saves the rest, and does n
   }
 });
 
+function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
+  return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
+}
+
+test('after an election, an undo looks for writes that the cluster has lost', async (t) => {
+  for (const lost of [[], ['a/0001']]) {
+    const { store, undo } = await started(t);
+    const revision = await fill(store, many(3));
+    await store
+      .txn()
+      .do(op.delete({ prefix: 'a/' }), op.put('b', ''))
+      .commit();
+    await store.kv.put('a/new', '');
+    let raftTerm = 0;
+    const status = t.mock.method(maintenanceOf(store), 'status', async () => {
+      if (++raftTerm === 3) for (const key of lost) await store.kv.delete(key);
+      return { clusterId: 1n, raftTerm };
+    });
+    const { code, err } = await undo(revision, ['--yes']);
+    status.mock.restore();
+    const saved = savedIn(err).map((file) => readFileSync(file, 'utf8'));
+    assert.deepEqual([code, saved], [lost.length, lost.map((key) => `{"key":"${key}","value":"v1"}\n`)]);
+  }
+});
+
 test('an undo fails, and saves its plan, if the cluster is replaced before or during its writes', async (t) => {
   for (const sameCalls of [1, 2]) {
     const { store, undo } = await started(t);
@@ -263,13 +288,11 @@ test('an undo fails, and saves its plan, if the cluster is replaced before or du
       .do(op.delete({ prefix: 'a/' }))
       .commit();
     let calls = 0;
-    const prototype = Object.getPrototypeOf(store.client.cluster) as ClientStore['client']['cluster'];
-    const members = t.mock.method(prototype, 'members', async () => ({
+    const status = t.mock.method(maintenanceOf(store), 'status', async () => ({
       clusterId: ++calls > sameCalls ? 2n : 1n,
-      members: [],
     }));
     const { code, err } = await undo(revision, ['--yes']);
-    members.mock.restore();
+    status.mock.restore();
     assert.deepEqual([code, await contents(store)], [1, sameCalls === 1 ? {} : many(3)]);
     assert.match(err, /old values of 3 keys.*restored or replaced/s);
   }

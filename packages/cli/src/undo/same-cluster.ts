@@ -1,0 +1,29 @@
+/** Finds out whether the cluster that an undo has compared is still the one behind its endpoints, with all the undo's writes. */
+import type { ClientStore } from '@quorate/client';
+import { type Difference, isWrite, type Plan } from './plan.js';
+
+/** Milliseconds for which the command waits for a cluster's status. */
+const STATUS_MS = 3000;
+
+export interface Identity {
+  readonly clusterId: bigint;
+  readonly raftTerm: number;
+}
+
+/** A cluster that is away counts as unchanged. */
+export function identityNow({ client }: ClientStore, before: Identity): Promise<Identity> {
+  return client.maintenance.status({ deadlineMs: STATUS_MS }).catch(() => before);
+}
+
+/** Returns the writes whose keys are still as the comparison saw them. A forced cluster keeps its id, but may lack acknowledged writes. */
+export async function missingWrites(store: ClientStore, prefix: Buffer, plan: Plan): Promise<Difference[]> {
+  const keys = store.kv.scan({ prefix, keysOnly: true })[Symbol.asyncIterator]();
+  const missing: Difference[] = [];
+  let now = await keys.next();
+  for (const one of plan) {
+    while (now.done !== true && now.value.key.compare(one.key) < 0) now = await keys.next();
+    const modRevision = now.done !== true && now.value.key.equals(one.key) ? now.value.modRevision : 0;
+    if (isWrite(one) && modRevision === one.modRevision) missing.push(one);
+  }
+  return missing;
+}
