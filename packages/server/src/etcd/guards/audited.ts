@@ -11,7 +11,7 @@ import { aboutOf, brieflyAbout, type Fields, fieldsOf, startOf, TEXT_MAX } from 
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
 import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
-import type { CallContext, Duplex, RpcFailure, Served } from '../common/service.js';
+import type { CallContext, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
 import { Reservation } from './reservation.js';
 import { authorizationOf } from './services-by-caller.js';
@@ -169,9 +169,7 @@ function auditedUnary(
         },
         list: (list) => {
           line.release();
-          const { response, header } = list;
-          if (!isRead())
-            record('ok', detailsOf(name, fields, response.kind === 'txn' ? txnMessage(response, header) : list));
+          if (!isRead()) record('ok', detailsOf(name, fields, responseOf(list)));
           reply.list(list);
         },
         fail: (failure) => {
@@ -189,6 +187,10 @@ function auditedUnary(
       line.start(request);
     },
   };
+}
+
+function responseOf(list: Parameters<Reply<unknown>['list']>[0]): unknown {
+  return list.response.kind === 'txn' ? txnMessage(list.response, list.header) : list;
 }
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
