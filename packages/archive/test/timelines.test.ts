@@ -463,6 +463,8 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
       await noteEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
     const options = { writers: [id('a')] };
     assert.deepEqual((await restore(archive, LATEST, options)).span, [0, 20]);
+    await noteEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
+    assert.match((await restore(archive, LATEST, options)).reading.warnings.join(), /c{16} had reached entry 25/);
     bucket.files.delete(last);
     await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);
   }

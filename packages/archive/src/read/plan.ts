@@ -211,6 +211,11 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
   }
   if (target.kind !== 'latest') return;
   for (const { problem } of leftEntries(catalog, timeline)) yield problem;
+  // After a fork, nothing shows the side of a writer whose log files are missing.
+  for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
+    if (index > side.limitOf(writer) && !timeline.runs.some((run) => run.writer === writer))
+      yield `writer ${writer} had reached entry ${index}, and is left out: no log file shows which side it has followed`;
+  }
   for (const full of timeline.fulls) {
     if (full.index > timeline.lastIndex)
       yield `${doneName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;
