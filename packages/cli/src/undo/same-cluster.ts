@@ -15,15 +15,24 @@ export function identityNow({ client }: ClientStore, before: Identity): Promise<
   return client.maintenance.status({ deadlineMs: STATUS_MS }).catch(() => before);
 }
 
-/** Returns the writes whose keys are still as the comparison saw them. A forced cluster keeps its id, but may lack acknowledged writes. */
-export async function missingWrites(store: ClientStore, prefix: Buffer, plan: Plan): Promise<Difference[]> {
-  const keys = store.kv.scan({ prefix, keysOnly: true })[Symbol.asyncIterator]();
+/**
+ * Returns the writes that the store lacks, unless their keys were written after the comparison at `comparedRevision`. A cluster that was
+ * forced or rolled back keeps its id, and may even have the same term.
+ */
+export async function missingWrites(
+  store: ClientStore,
+  prefix: Buffer,
+  plan: Plan,
+  comparedRevision: number,
+): Promise<Difference[]> {
+  const keys = store.kv.scan({ prefix })[Symbol.asyncIterator]();
   const missing: Difference[] = [];
   let now = await keys.next();
   for (const one of plan) {
     while (now.done !== true && now.value.key.compare(one.key) < 0) now = await keys.next();
-    const modRevision = now.done !== true && now.value.key.equals(one.key) ? now.value.modRevision : 0;
-    if (isWrite(one) && modRevision === one.modRevision) missing.push(one);
+    const found = now.done !== true && now.value.key.equals(one.key) ? now.value : undefined;
+    const isDone = one.kind === 'delete' ? found === undefined : found?.value.equals(one.value) === true;
+    if (isWrite(one) && !isDone && (found?.modRevision ?? 0) <= comparedRevision) missing.push(one);
   }
   return missing;
 }

@@ -76,29 +76,33 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
     await warnOfQueues(run, plan);
     if (isInDoubt && (options.yes === true || io.ask === undefined)) throw new CliFailure(EXIT.failed, IN_DOUBT);
     if (options.yes !== true) await confirm(io, plan);
-    await requireSameCluster(run, comparison, false);
+    await requireSameCluster(run, comparison);
     await carryOut(run, comparison);
   });
 }
 
 /**
- * The client follows its endpoints to a restored or forced cluster, which may lack writes that the old one has acknowledged. `isDone` means
- * that the whole plan was written. Only an election calls for a look at the keys, because programs may have deleted some again.
+ * The client follows its endpoints to a restored or forced cluster, which may lack writes that the old one has acknowledged. `named` is
+ * given once the whole plan was written, and has the keys that the command has reported as skipped.
  */
-async function requireSameCluster(run: Run, { plan, source, revision }: Comparison, isDone: boolean): Promise<void> {
+async function requireSameCluster(run: Run, comparison: Comparison, named?: readonly Difference[]): Promise<void> {
   const { context, store, prefix, identity } = run;
+  const { plan, source, revision, presentRevision } = comparison;
   const { clusterId, raftTerm } = await identityNow(store, identity);
   const isReplaced = clusterId !== identity.clusterId;
-  if (!isReplaced && (!isDone || raftTerm === identity.raftTerm)) return;
+  if (!isReplaced && named === undefined) return;
   const all = (): Difference[] => [...plan].filter(isWrite);
-  const missing = isReplaced ? all() : await missingWrites(store, prefix, plan).catch(all);
+  const skipped = new Set(named?.map(({ key }) => key.toString('latin1')));
+  const found = isReplaced ? all() : await missingWrites(store, prefix, plan, presentRevision).catch(all);
+  const missing = found.filter(({ key }) => !skipped.has(key.toString('latin1')));
   if (missing.length === 0) return;
   if (source === 'history') save(context.io, revision, 'may be missing', missing);
-  const change = isReplaced ? 'has been restored or replaced' : 'has had an election';
-  throw new CliFailure(
-    EXIT.failed,
-    `the cluster ${change} since the comparison, and ${missing.length} keys may not be as they were at revision ${revision}`,
-  );
+  const problem = `${missing.length} keys may not be as they were at revision ${revision}`;
+  if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
+  const causes = 'programs have deleted them again, or the cluster is away or has lost writes';
+  if (raftTerm !== identity.raftTerm) throw new CliFailure(EXIT.failed, `after an election, ${problem}: ${causes}`);
+  // Workers take the jobs that come back at once, which is no failure.
+  context.io.err(`quorate: warning: ${problem}: ${causes}\n`);
 }
 
 /** A user who may read or write only a part of the prefix is refused at once, instead of half-way. */
@@ -310,7 +314,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   process.off('exit', saveRest);
   try {
     if (isSaved) saveRest();
-    await requireSameCluster(run, comparison, !isUnfinished && tooLarge.length === 0);
+    await requireSameCluster(run, comparison, isUnfinished ? undefined : [...conflicts, ...tooLarge]);
   } finally {
     removeHandlers();
   }

@@ -258,8 +258,12 @@ function maintenanceOf({ client }: ClientStore): { status(): Promise<object> } {
   return Object.getPrototypeOf(client.maintenance) as ClientStore['client']['maintenance'];
 }
 
-test('after an election, an undo looks for writes that the cluster has lost', async (t) => {
-  for (const lost of [[], ['a/0001']]) {
+test('an undo looks for writes that the cluster has lost, and fails for them after an election', async (t) => {
+  for (const [lost, step, exit] of [
+    [[], 1, 0],
+    [['a/0001'], 1, 1],
+    [['a/0001'], 0, 0],
+  ] as const) {
     const { store, undo } = await started(t);
     const revision = await fill(store, many(3));
     await store
@@ -267,15 +271,15 @@ test('after an election, an undo looks for writes that the cluster has lost', as
       .do(op.delete({ prefix: 'a/' }), op.put('b', ''))
       .commit();
     await store.kv.put('a/new', '');
-    let raftTerm = 0;
+    let calls = 0;
     const status = t.mock.method(maintenanceOf(store), 'status', async () => {
-      if (++raftTerm === 3) for (const key of lost) await store.kv.delete(key);
-      return { clusterId: 1n, raftTerm };
+      if (++calls === 3) for (const key of lost) await store.kv.delete(key);
+      return { clusterId: 1n, raftTerm: calls * step };
     });
     const { code, err } = await undo(revision, ['--yes']);
     status.mock.restore();
     const saved = savedIn(err).map((file) => readFileSync(file, 'utf8'));
-    assert.deepEqual([code, saved], [lost.length, lost.map((key) => `{"key":"${key}","value":"v1"}\n`)]);
+    assert.deepEqual([code, saved], [exit, lost.map((key) => `{"key":"${key}","value":"v1"}\n`)]);
   }
 });
 
