@@ -138,7 +138,8 @@ function readEntry(key: string, { name, line, items }: Entry, reading: Reading):
     return;
   }
   // Inside braces, `key:value` or `key=value` is an unknown key that has no value.
-  if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && key.includes('-transport-security.'))
+  const isJoined = /[:=\s]/.test(name) || key.includes('-transport-security.');
+  if (items?.length === 0 && flag === undefined && !REFUSED_KEYS.has(key) && isJoined)
     errors.push(`${place} is unknown and has no value: put a colon and a space between a key and its value`);
   else if (
     items?.every(({ source }) => /^['"]*$/.test(source)) === true &&

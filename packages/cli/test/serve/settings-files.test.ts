@@ -210,6 +210,8 @@ const said = (section: string): string =>
 test('a key of TLS that has lost its value or its space is named', () => {
   for (const joint of [':', '=', ' '])
     assert.match(said(`{auto-tls: true, client-cert-auth${joint}true}`), /is unknown and has no value/);
+  const crl = delivered(Buffer.from('{name: a, client-crl-file=r.crl}'), 'file', ofConfigFile).output;
+  assert.match(crl, /is unknown and has no value/);
   assert.match(said('{trusted-ca-file: [""]}'), /trusted-ca-file is empty/);
   assert.match(said('\n  client-cert-auth:\n'), /client-cert-auth is empty/);
 });
