@@ -65,6 +65,7 @@ export function aboutOf(fields: Fields | undefined, response?: TxnResponse): obj
 
 /** Describes a call that changed nothing. */
 export function brieflyAbout(fields: Fields | undefined): object | undefined {
+  if (fields?.['truncated'] !== undefined) return fields;
   const about = aboutOf(startOf(fields) as Fields | undefined);
   const text = JSON.stringify(about ?? {});
   return text.length <= BRIEF_MAX ? about : { truncated: clipped(text, BRIEF_MAX) };

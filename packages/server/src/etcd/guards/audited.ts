@@ -154,8 +154,8 @@ function auditedUnary(
         mayRun: (admitted) => {
           if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
           if (line.mayRun(admitted)) return true;
-          // A write that waits keeps no description on the heap. It comes here again when it runs.
-          [fields, isWhole] = [startOf(fields) as Fields | undefined, false];
+          // A write that waits keeps only a brief description on the heap. It comes here again when it runs.
+          [fields, isWhole] = [brieflyAbout(fields) as Fields | undefined, false];
           return false;
         },
         queued: (candidate, mustWait) => {
