@@ -469,3 +469,13 @@ test("beside a copy with a longer log, only the chosen writer's files and notes 
     await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);
   }
 });
+
+test('a revision that a forced cluster has used again comes with a warning', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, { ...childOf('1', '2', 10, 10), clusterId: 7 });
+  const warningsAt = async (revision: number): Promise<string> =>
+    (await restore(archive, { kind: 'revision', revision })).reading.warnings.join();
+  assert.match(await warningsAt(30), /timeline 1{16} may have another state at revision 30/);
+  assert.equal(await warningsAt(50), '');
+});

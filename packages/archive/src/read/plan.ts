@@ -209,13 +209,18 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
     if (from <= last)
       yield `entries ${from} to ${last} of writer ${writer} are left out: they do not follow the chosen writers`;
   }
-  if (target.kind !== 'latest') return;
-  for (const { problem } of leftEntries(catalog, timeline)) yield problem;
+  for (const { parent, problem } of leftEntries(catalog, timeline)) {
+    const { highestRevision = 0 } = catalog.timelines.find(({ id }) => id === parent) ?? {};
+    if (target.kind === 'latest') yield problem;
+    else if (target.kind === 'revision' && target.revision <= highestRevision)
+      yield `${problem}; timeline ${parent} may have another state at revision ${target.revision}`;
+  }
   // After a fork, nothing shows the side of a writer whose log files are missing.
   for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
     if (index > side.limitOf(writer) && !timeline.runs.some((run) => run.writer === writer))
       yield `writer ${writer} had reached entry ${index}, and is left out: no log file shows which side it has followed`;
   }
+  if (target.kind !== 'latest') return;
   for (const full of timeline.fulls) {
     if (full.index > timeline.lastIndex)
       yield `${doneName(full)} is missing: the cluster had reached entry ${full.index}, but the backup ends at ${timeline.lastIndex}`;

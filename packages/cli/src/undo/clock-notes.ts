@@ -1,18 +1,21 @@
-/** Checks a time of the history against the backup's notes of wrong clocks. A member forgets a wrong clock when it loads a snapshot. */
-import { openArchive } from '@quorate/archive';
+/**
+ * Checks a time of the history against the backup. A member forgets a wrong clock when it loads a snapshot, and a cluster that was forced or
+ * rolled back does not know the writes that it has lost.
+ */
+import { type Archive, openArchive, type TimelineRecord } from '@quorate/archive';
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import { backupOptions } from '@quorate/server/config/backup-settings';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import type { Context } from '../connection/client-command.js';
-import { revisionOf, WrongClock } from '../keys/past.js';
+import { BeforeHistory, revisionOf, WrongClock } from '../keys/past.js';
 import { statusOf } from './from-backup.js';
 
 /** Milliseconds for which the bucket may hold up an undo that has no other need of it. */
 const LISTING_MS_MAX = 5000;
 
-/** Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time. */
+/** Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the history may lack some. */
 export async function requireSoundClock(
   context: Context,
   flags: BucketFlags,
@@ -26,7 +29,13 @@ export async function requireSoundClock(
       if (error instanceof WrongClock) return undefined;
       throw error;
     });
-  for (const { fromMs, untilMs } of await notesOf(context, flags)) {
+  const { clocks = [], lossMs = 0 } = await evidenceOf(context, flags);
+  if (timeMs < lossMs)
+    throw new BeforeHistory(
+      EXIT.failed,
+      `the history lacks writes from before ${momentOf(lossMs)}, when the cluster was forced or rolled back`,
+    );
+  for (const { fromMs, untilMs } of clocks) {
     if (timeMs > untilMs) continue;
     // An earlier time is spoilt too, unless a change with a date outside the note comes first.
     if (timeMs <= fromMs && (await revisionAt(fromMs + 1000)) !== revision) continue;
@@ -38,22 +47,45 @@ export async function requireSoundClock(
   }
 }
 
+interface Evidence {
+  readonly clocks?: readonly ClockNote[];
+  /** The date at which the cluster last left entries behind in an earlier timeline. */
+  readonly lossMs?: number | undefined;
+}
+
+async function lossOf(
+  archive: Archive,
+  own: TimelineRecord | undefined,
+  signal: AbortSignal,
+): Promise<number | undefined> {
+  const seen = new Set<string>();
+  for (let record = own; record?.parent !== undefined && !seen.has(record.id); ) {
+    if (record.parent.index < record.parent.lastIndex) return record.timeMs;
+    seen.add(record.id);
+    record = await archive.readTimeline(record.parent.timeline, signal);
+  }
+  return undefined;
+}
+
 /** A bucket that is down must not stop an undo from the history, so a failure is a warning. */
-async function notesOf(context: Context, flags: BucketFlags): Promise<readonly ClockNote[]> {
+async function evidenceOf(context: Context, flags: BucketFlags): Promise<Evidence> {
   const { io } = context;
   try {
     const options = backupOptions(bucketSettings(io, flags));
     const timeline = options && (await statusOf(context))?.backup?.timeline;
-    if (options === undefined || timeline === undefined) return [];
+    if (options === undefined || timeline === undefined) return {};
     const archive = await openArchive(options, { mustExist: true, env: io.env });
     const signal = AbortSignal.timeout(LISTING_MS_MAX);
     const [{ clocks }, record] = await Promise.all([
       readNotes(archive, timeline, signal),
       archive.readTimeline(timeline, signal),
     ]);
-    return clocks.filter((note) => isEvidence(note, record?.timeMs ?? 0));
+    return {
+      clocks: clocks.filter((note) => isEvidence(note, record?.timeMs ?? 0)),
+      lossMs: await lossOf(archive, record, signal),
+    };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks were not read: ${(error as Error).message}`]);
-    return [];
+    return {};
   }
 }

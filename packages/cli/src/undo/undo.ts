@@ -151,7 +151,7 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
     }
     return await against('history', revision, store.kv.scan({ prefix, revision }));
   } catch (error) {
-    if (error instanceof BeforeHistory) shortfall = error.message;
+    if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
     else if (error instanceof StoreError && error.code === 'compacted')
       shortfall = `revision ${revision} has been compacted`;
     else throw error;
@@ -309,8 +309,8 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
   const past = written < plan.writes ? await pastOf(run, comparison) : 'readable';
   // The compaction that the undo's writes cause may come a moment later, so a past that is still readable proves little.
-  const isAtRisk = source === 'history' && (written > 0 || isStopped);
-  const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length > 0));
+  const isAtRisk = source === 'history' && (written > 0 || isStopped || conflicts.length > 0);
+  const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length + conflicts.length > 0));
   process.off('exit', saveRest);
   try {
     if (isSaved) saveRest();

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
+import { Archive } from '@quorate/archive';
 import { open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
@@ -98,6 +99,18 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
   assert.deepEqual([(await run({}, 'export', 'a/')).out, (await run({}, 'get', 'b')).out], [before, 'new\n']);
   const whole = await run(backup, 'undo', '--prefix', '', '--revision', '2', '--dry-run');
   assert.deepEqual(whole.out.match(/^. \S+/gm), ['- a/\\xff', '- b']);
+});
+
+test('an undo takes no time from the history if the cluster has lost writes since', async (t) => {
+  const { address, backup, cluster } = await backedUp(t);
+  await quorate(['put', 'a/1', 'old', '-e', address], {});
+  const at = new Date(await nextSecond()).toISOString();
+  const id = cluster.status().backup?.timeline ?? '';
+  const parent = { timeline: '1'.repeat(16), index: 1, lastIndex: 2 };
+  const forced = { id, clusterId: 1, parent, timeMs: Date.now() + 1_000, revision: 1 };
+  t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
+  const { err } = await quorate(['undo', '--prefix', 'a/', '--at', at, '--dry-run', '-e', address], backup);
+  assert.match(err, /^the history lacks writes from before .* forced or rolled back; reading the backup/m);
 });
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
