@@ -43,7 +43,7 @@ function putEncoded(store: MemberStore, command: Command): Promise<string> {
   });
 }
 
-/** Writes through each API of a member at once, and returns the number of keys written. */
+/** Writes through each API of a member at once, and returns the number of keys written. A job comes with a receipt. */
 async function writeEverywhere(store: MemberStore, prefix: string): Promise<number> {
   const command = (key: string): Command => ({ operation: putOf(prefix + key, Buffer.from('1')), limits: undefined });
   await Promise.all([
@@ -69,7 +69,7 @@ for (const [name, openStore] of [
 ] as const) {
   test(`the owner of ${name} with users writes through every API`, async (t) => {
     const store = await openStore(t);
-    assert.equal(await writeEverywhere(store, 'a/'), 7);
+    assert.equal(await writeEverywhere(store, 'a/'), 8);
     const borrowed: Command = {
       operation: putOf('b', Buffer.from('1')),
       limits: undefined,
@@ -83,6 +83,6 @@ test("the owner's writes succeed while authentication is being enabled", async (
   const store = await openWithUsers(t);
   await store.auth.disable();
   const [, written] = await Promise.all([store.auth.enable(), writeEverywhere(store, 'a/')]);
-  assert.equal(written, 7);
+  assert.equal(written, 8);
   assert.equal((await store.kv.get('a/increment'))?.value.toString(), '1');
 });

@@ -72,6 +72,7 @@ test('a reload is all or nothing, names what needs a restart, and does not repea
     live.reload(false);
     return lines.splice(0).join('\n');
   };
+  assert.match(reload(''), /holds no setting/);
   assert.equal(reload(''), '');
   assert.match(
     reload('QUORATE_QUOTA_BYTES=6\nQUORATE_LOG_LEVEL=loud'),
