@@ -81,3 +81,28 @@ test('calls in tiny frames take turns too', async (t) => {
   await until(() => events.length === 6);
   assert.equal(events.join(), 'call,other work,'.repeat(3).slice(0, -1));
 });
+
+test("a stream's small messages take turns once they have spent one", async (t) => {
+  const events: string[] = [];
+  const grpc = new GrpcServer({});
+  grpc.bidi('/test.Echo/Chat', (call) =>
+    call.onMessage(() => {
+      if (events.push('message') === 1) setImmediate(() => events.push('other work'));
+      turns.spend(1_000);
+    }),
+  );
+  const listener = createServer((socket) => grpc.accept(socket));
+  await listening(listener);
+  const client = await RawClient.connect((listener.address() as AddressInfo).port);
+  t.after(async () => {
+    client.close();
+    listener.close();
+    await grpc.close(0);
+  });
+  client.send(
+    headers(1, requestFields('Chat')),
+    data(1, Buffer.concat(Array.from({ length: 200 }, () => message('')))),
+  );
+  await until(() => events.length === 201);
+  assert.ok(events.indexOf('other work') < 50, events.join());
+});

@@ -490,8 +490,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       if (this.isEnding || next > end) break;
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
-      if ((flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES) this.deliver(message);
-      else if (!this.deliverCostly(message, flag === 1)) break;
+      const isSmall = (flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES;
+      // One frame holds thousands of a stream's small messages, and each may make the handler visit all its watches.
+      if (isSmall && !this.isDuplex) this.deliver(message);
+      else if (!this.deliverCostly(message, !isSmall && flag === 1, isSmall)) break;
       from = next;
     }
     // If the call is ending, report all bytes as consumed, so that the rest of the input is dropped.
@@ -499,8 +501,8 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   }
 
   /** Returns false if the message must wait. The connection paces frames, but a stream may have many messages in one, or in its inbox. */
-  private deliverCostly(message: Uint8Array, isCompressed: boolean): boolean {
-    if (turns.isSpent && this.isDuplex) {
+  private deliverCostly(message: Uint8Array, isCompressed: boolean, isSmall: boolean): boolean {
+    if (turns.isSpent && this.isDuplex && !(isSmall && turns.admits(this, message.length))) {
       this.awaitsTurn = true;
       turns.wait(() => {
         this.awaitsTurn = false;
