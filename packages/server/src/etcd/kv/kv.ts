@@ -1,4 +1,5 @@
 /** Implements etcd's KV service ([E1] to [E16]). */
+import { turns } from '@quorate/grpc';
 import {
   type CompactionRequest,
   type CompactionResponse,
@@ -51,10 +52,14 @@ import {
   txnOperation,
 } from '../common/translate.js';
 import { executeWrite, ticketFailure } from '../common/writes.js';
+import { comparedKeys } from './compared-keys.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
+
+/** Most compared keys of a read-only transaction that never waits for its turn. */
+const CHEAP_KEYS_MAX = 100;
 
 /** The kinds of response that the store returns for a write. */
 type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
@@ -175,22 +180,29 @@ export class KvService {
 
   #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
     const operation = txnOperation(request, this.#owner.settings.txnOperationsMax);
+    const isCostly = comparedKeys(this.#store, operation) > CHEAP_KEYS_MAX;
     if (isReadOnly(request)) {
-      this.#readTransaction(request, operation, reply);
+      this.#readTransaction(request, operation, reply, isCostly);
       return;
     }
     this.#execute(operation, 'txn', call, reply, txnMessage);
   }
 
   /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
-  #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>): void {
+  #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>, isCostly: boolean): void {
     const ranges = [...request.success, ...request.failure];
     const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);
     const kept = withOwnOperands(operation);
-    this.#readWithBackpressure(isSerializable, reply, () => {
+    const query = (): void => {
       const operations = [...kept.success, ...kept.failure];
       this.#whenSortable(operations, reply, (reservation) => this.#query(kept, reply, reservation));
-    });
+    };
+    // One read barrier releases all waiting reads together. A read that has to wait for its turn goes through the checks again.
+    const inTurn = (): void => {
+      if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, inTurn));
+      else turns.run(query);
+    };
+    this.#readWithBackpressure(isSerializable, reply, isCostly ? inTurn : query);
   }
 
   #query(operation: TxnOperation, reply: Reply<TxnResponse>, reservation: SortReservation): void {
