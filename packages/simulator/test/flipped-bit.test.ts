@@ -18,10 +18,16 @@ const PLANTED: readonly Command['operation'][] = [
   { kind: 'auth', change: 'add-user', user: 'planted', passwordHash: 'b' },
 ];
 
-/** The store returns its own objects, and views of its own memory. */
+/** The store returns its own objects, and views of its own memory. A lease is packed, so it is replaced outside the log. */
 const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
   value: (store) => store.get('planted')?.value.fill('v'.charCodeAt(0) ^ 1, 0, 1),
-  lease: (store) => Object.assign(store.lease(LEASE) ?? {}, { ttlSeconds: 1_000_000 ^ 1 }),
+  lease: (store) => {
+    store.apply({ operation: { kind: 'lease-revoke', lease: LEASE }, limits: undefined });
+    store.apply({
+      operation: { kind: 'lease-grant', lease: LEASE, ttlSeconds: 1_000_000 ^ 1, timeMs: 0 },
+      limits: undefined,
+    });
+  },
   user: (store) => Object.assign(store.auth.users.get('planted') ?? {}, { passwordHash: 'c' }),
 };
 
