@@ -73,6 +73,8 @@ async function evidenceOf(context: Context, flags: BucketFlags): Promise<Evidenc
   try {
     const options = backupOptions(bucketSettings(io, flags));
     const timeline = options && (await statusOf(context))?.backup?.timeline;
+    if (options !== undefined && timeline === undefined)
+      warn(io, ['the member names no timeline of a backup, so nothing shows whether its history has lost writes']);
     if (options === undefined || timeline === undefined) return {};
     const archive = await openArchive(options, { mustExist: true, env: io.env });
     const signal = AbortSignal.timeout(LISTING_MS_MAX);

@@ -81,10 +81,12 @@ export async function readBackup(
   if (isPastEnd) {
     // The backup may lack writes from before that time, which the undo would then take back too.
     const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
-    throw new CliFailure(
-      EXIT.failed,
-      `the backup ends before that time, at ${end}; to go back to its end, give that --revision`,
-    );
+    // The cluster may have used an earlier timeline's revision again.
+    const advice =
+      read === timeline
+        ? 'to go back to its end, give that --revision'
+        : 'give an earlier --at, or restore that end elsewhere and export the keys';
+    throw new CliFailure(EXIT.failed, `the backup ends before that time, at ${end}; ${advice}`);
   }
   if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
   return {
