@@ -111,14 +111,15 @@ test('a response that grows with the store is not built before there is room', a
   }
 });
 
+const compare = (count: number) =>
+  times(count, { key: bytes('a/'), rangeEnd: bytes('a0'), result: 'GREATER' as const });
+
 test('the comparisons of a transaction cover a bounded number of keys', async (t) => {
   const server = await runEtcd(t);
   for (let batch = 0; batch < 80; batch++) {
     const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a/${batch}/${at}`) } }));
     await call(server, KV.Txn, { success });
   }
-  const compare = (count: number) =>
-    times(count, { key: bytes('a/'), rangeEnd: bytes('a0'), result: 'GREATER' as const });
   assert.equal((await call(server, KV.Txn, { compare: compare(100) })).succeeded, true);
   const inner = { requestTxn: { compare: compare(64) } };
   await assert.rejects(call(server, KV.Txn, { success: [inner, inner] }), /cover too many keys; allowed: 1000000/);
