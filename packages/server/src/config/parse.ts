@@ -221,7 +221,8 @@ function readEnvFile(
     return { path, values: new Map() };
   }
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
-  if (Object.keys(written).length === 0 && sources.envFile !== undefined && path !== '/dev/null')
+  // A failed `command > file` leaves nothing at all. A file with only comments is what the chart ships.
+  if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null')
     warnings.push(`${label} ${path} holds no setting, so it turns on neither users nor TLS`);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
   for (const problem of oddLines) warnings.push(`${path} ${problem}`);
