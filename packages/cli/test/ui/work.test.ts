@@ -132,7 +132,7 @@ browserTest(
   async ({ site, store, open }) => {
     await site.addUser('work-anna', { 'work-anna/': 'readwrite' });
     const locks = await Promise.all(['work-anna/lock', 'work-bob/lock'].map((name) => store.lock(name, { ttlMs })));
-    for (const name of ['work-anna/queue', 'work-bob/queue']) await store.queue(name).add(0);
+    for (const name of ['work-anna/queue', 'work-bob/queue']) await store.queue(name).add(0, { id: 'j' });
     const page = await open('queues', { user: 'work-anna' });
     for (const list of ['Queues', 'Locks', 'Leases']) {
       await page.evaluate(`location.hash = '#/${list.toLowerCase()}'`);
