@@ -71,10 +71,7 @@ test('what a failed template leaves of a protecting setting is named', () => {
   }
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '$ecret{1}' } }).rootPassword, '$ecret{1}');
   assert.match(parseWith({ QUORATE_TLS_DIR: '' }).warnings.join(), /^QUORATE_TLS_DIR is empty/);
-  assert.match(
-    parseWith({ QUORATE_SETTINGS_FILE: 'live' }, { live: '' }).warnings.join(),
-    /live holds no setting/,
-  );
+  assert.match(parseWith({ QUORATE_SETTINGS_FILE: 'live' }, { live: '' }).warnings.join(), /live holds no setting/);
   assert.ok(!parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '"$(root)"\n' }).ok);
 });
 
