@@ -1,7 +1,7 @@
 /** A burst of costly messages leaves turns of the event loop to others, and loses nothing. */
 import assert from 'node:assert/strict';
 import { type AddressInfo, createServer } from 'node:net';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { GrpcServer, Turns, turns } from '../src/index.js';
 import { listening } from './support/echo-server.js';
@@ -21,6 +21,18 @@ const BURSTS: Readonly<Record<string, readonly Buffer[]>> = {
   'messages in one frame': [headers(1, requestFields('Chat', GZIP)), data(1, Buffer.concat(NUMBERS.map(zipped)))],
 };
 
+async function clientOf(t: TestContext, grpc: GrpcServer): Promise<RawClient> {
+  const listener = createServer((socket) => grpc.accept(socket));
+  await listening(listener);
+  const client = await RawClient.connect((listener.address() as AddressInfo).port);
+  t.after(async () => {
+    client.close();
+    listener.close();
+    await grpc.close(0);
+  });
+  return client;
+}
+
 for (const [name, frames] of Object.entries(BURSTS)) {
   test(`${name} take turns, in their order`, async (t) => {
     const events: unknown[] = [];
@@ -32,14 +44,7 @@ for (const [name, frames] of Object.entries(BURSTS)) {
     const grpc = new GrpcServer({});
     grpc.unary('/test.Echo/Unary', (_call, request) => work(request));
     grpc.bidi('/test.Echo/Chat', (call) => call.onMessage(work));
-    const listener = createServer((socket) => grpc.accept(socket));
-    await listening(listener);
-    const client = await RawClient.connect((listener.address() as AddressInfo).port);
-    t.after(async () => {
-      client.close();
-      listener.close();
-      await grpc.close(0);
-    });
+    const client = await clientOf(t, grpc);
     client.send(...frames);
     await until(() => events.length === 2 * NUMBERS.length);
     assert.deepEqual(
@@ -65,14 +70,7 @@ test('calls in tiny frames take turns too', async (t) => {
     events.push('call');
     setImmediate(() => events.push('other work'));
   });
-  const listener = createServer((socket) => grpc.accept(socket));
-  await listening(listener);
-  const clients = await Promise.all([1, 2, 3].map(() => RawClient.connect((listener.address() as AddressInfo).port)));
-  t.after(async () => {
-    for (const client of clients) client.close();
-    listener.close();
-    await grpc.close(0);
-  });
+  const clients = await Promise.all([1, 2, 3].map(() => clientOf(t, grpc)));
   // Each reading of this clock uses up a turn.
   let nowMs = performance.now();
   t.mock.method(performance, 'now', () => (nowMs += 10));
@@ -91,14 +89,7 @@ test("a stream's small messages take turns once they have spent one", async (t) 
       turns.spend(1_000);
     }),
   );
-  const listener = createServer((socket) => grpc.accept(socket));
-  await listening(listener);
-  const client = await RawClient.connect((listener.address() as AddressInfo).port);
-  t.after(async () => {
-    client.close();
-    listener.close();
-    await grpc.close(0);
-  });
+  const client = await clientOf(t, grpc);
   client.send(
     headers(1, requestFields('Chat')),
     data(1, Buffer.concat(Array.from({ length: 200 }, () => message('')))),

@@ -7,6 +7,13 @@ import { BackedUpCluster } from './support.js';
 
 const OTHER = 'f'.repeat(16);
 
+async function restart(backed: BackedUpCluster, member: BackedUpCluster['leader']): Promise<void> {
+  member.kill();
+  member.start();
+  await backed.run(3_000);
+  await backed.uploaded();
+}
+
 test("a leader finds another copy's writes behind a file that has only an election", async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(2, 1_000);
@@ -14,18 +21,12 @@ test("a leader finds another copy's writes behind a file that has only an electi
   const { archive, leader } = backed;
   const { timeline = '' } = backed.status();
   const written = await archive.readLog(backed.logs.at(-1) ?? assert.fail());
-  const restart = async (): Promise<void> => {
-    leader.kill();
-    leader.start();
-    await backed.run(3_000);
-    await backed.uploaded();
-  };
-  await restart();
+  await restart(backed, leader);
   assert.equal(backed.status().timeline, timeline);
   const entries = written.entries.map((entry) => ({ ...entry, data: entry.data.toReversed() }));
   backed.bucket.files.delete(written.name);
   await archive.put(await archive.sealLog(timeline, written.writer, { ...written, entries }));
-  await restart();
+  await restart(backed, leader);
   assert.notEqual(backed.status().timeline, timeline);
 });
 
@@ -33,17 +34,11 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
   const backed = await BackedUpCluster.started();
   const { leader } = backed;
   const { timeline } = backed.status();
-  const restart = async (): Promise<void> => {
-    leader.kill();
-    leader.start();
-    await backed.run(3_000);
-    await backed.uploaded();
-  };
-  await restart();
+  await restart(backed, leader);
   assert.deepEqual([backed.fulls, backed.status().timeline], [2, timeline]);
   await backed.write(2, 1_000);
   await backed.uploaded();
-  await restart();
+  await restart(backed, leader);
   assert.equal(backed.fulls, 2);
   backed.bucket.files.clear();
   await backed.until(() => backed.fulls === 1, 120_000);
@@ -59,7 +54,7 @@ test('a leader takes a full if no write vouches for the bucket, and leaves a ful
       return { ...record, timeMs: record.timeMs - 3_600_000 };
     },
   );
-  await restart();
+  await restart(backed, leader);
   assert.notEqual(backed.status().timeline, timeline);
 });
 
