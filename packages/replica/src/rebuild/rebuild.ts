@@ -90,7 +90,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     options.checked?.(check);
   };
   const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
-  const replay = new Replay(state, lastRevision, pause, { ...options, checked });
+  const replay = new Replay(state, lastRevision, pause, options.stops, checked);
   const marked = await replay.run(reading);
   const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
   state.store.endExpecting();
@@ -167,15 +167,21 @@ class Replay {
   readonly #lastRevision: number;
   readonly #pause: () => Promise<void>;
   readonly #stops: RebuildOptions['stops'];
-  readonly #checked: RebuildOptions['checked'];
+  readonly #checked: (check: CheckRecord) => void;
   readonly #garbage: ReplayGarbage;
 
-  constructor(state: StateMachine, lastRevision: number, pause: () => Promise<void>, options: RebuildOptions) {
+  constructor(
+    state: StateMachine,
+    lastRevision: number,
+    pause: () => Promise<void>,
+    stops: RebuildOptions['stops'],
+    checked: (check: CheckRecord) => void,
+  ) {
     this.#state = state;
     this.#lastRevision = lastRevision;
     this.#pause = pause;
-    this.#stops = options.stops;
-    this.#checked = options.checked;
+    this.#stops = stops;
+    this.#checked = checked;
     this.#garbage = new ReplayGarbage(state.store);
   }
 
@@ -222,8 +228,8 @@ class Replay {
       if (entry.type === 'config') {
         state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
       } else state.apply(mayPass ? this.#expiredSingly(entry) : entry, undefined, 0);
-      const check = this.#checked && entry.type === 'normal' ? decodeCheckResult(entry.data) : undefined;
-      if (check !== undefined) this.#checked?.(check);
+      const check = entry.type === 'normal' ? decodeCheckResult(entry.data) : undefined;
+      if (check !== undefined) this.#checked(check);
       if (this.#stops?.indexes.has(entry.index) === true) await this.#stops.visit(state);
       if (entry.index % SLICE_ENTRIES === 0) await this.#tidy();
     }

@@ -2,7 +2,7 @@
  * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A worker chooses its next job
  * from the copy. The copy lags behind the store, so a claim compares everything that the choice relied on.
  *
- * Of a long queue, the copy holds only the front: the waiting jobs before its *horizon*, and the jobs with a claim or a crash. The horizon
+ * The copy holds only the front of a long queue: the waiting jobs before its *horizon*, and the jobs with a claim or a crash. The horizon
  * moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that it may be ready.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
