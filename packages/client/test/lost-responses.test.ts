@@ -24,8 +24,19 @@ async function relayed(t: TestContext, { endpoints: [target = ''] }: Servers, op
   return { relay, store, kv: store.kv };
 }
 
-async function sole(t: TestContext, flags: Record<string, string> = {}): Promise<[Servers, ClientStore]> {
+/** A new cluster takes tickets only once its leader has raised the cluster version, a moment after it is healthy. */
+async function startWithTickets(flags: Record<string, string> = {}): Promise<Servers> {
   const servers = await startServers('quorate', { flags });
+  await waitUntil(async () => {
+    const { client } = await connect(servers.endpoints);
+    await client.close();
+    return wireOf(client).calls.numbering.isSupported;
+  }, 'the cluster takes tickets');
+  return servers;
+}
+
+async function sole(t: TestContext, flags: Record<string, string> = {}): Promise<[Servers, ClientStore]> {
+  const servers = await startWithTickets(flags);
   const direct = await connect(servers.endpoints);
   t.after(() => direct.close().then(() => servers.stop()));
   return [servers, direct];
@@ -44,7 +55,7 @@ describe('a write whose response is lost', () => {
   const versionOf = async (key: string): Promise<number | undefined> => (await root.kv.get(key))?.version;
 
   before(async () => {
-    servers = await startServers('quorate');
+    servers = await startWithTickets();
     root = await connect({ endpoints: servers.endpoints, auth: ROOT });
     // The member forgets this write's session when it enables authentication, and then refuses sessions that claim an earlier start.
     await root.kv.put('first', '');
