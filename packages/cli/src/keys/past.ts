@@ -4,7 +4,7 @@ import { momentOf } from '../common/moment.js';
 import type { Context } from '../connection/client-command.js';
 import type { PastOptions } from './past-options.js';
 
-/** The time lies before the cluster's history. */
+/** The cluster's history does not have the state of that time. */
 export class BeforeHistory extends CliFailure {}
 
 /** The member has evidence that a wrong clock has spoilt the time. */
@@ -35,6 +35,7 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
   if (typeof earliestMs === 'number') {
     throw new BeforeHistory(EXIT.failed, `the history does not reach ${moment}: it begins at ${momentOf(earliestMs)}`);
   }
+  if (error === 'forced') throw new BeforeHistory(EXIT.failed, messageOf(response));
   // Earlier releases keep every route that they do not know for root, so they refuse other users.
   const reason = [200, 403, 404].includes(response.status)
     ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? messageOf(response) : `HTTP ${response.status}`})`

@@ -33,7 +33,7 @@ const RETRY_MS = 500;
 const PROBE_MS = 3000;
 const FULL = 'the store has reached its quota: raise QUORATE_QUOTA_BYTES';
 const IN_DOUBT =
-  "nothing was changed: the backup's state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes";
+  'nothing was changed: that state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes';
 
 interface Run {
   readonly context: Context;
@@ -145,11 +145,11 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
   let shortfall: string;
   try {
     revision = (await revisionOf(context, options)) as number;
-    if (options.at !== undefined) {
-      const { requireSoundClock } = await import('./clock-notes.js');
-      await requireSoundClock(context, { envFile: options.envFile }, wholeSecond(options.at), revision);
-    }
-    return await against('history', revision, store.kv.scan({ prefix, revision }));
+    const { isReused, requireSoundClock } = await import('./history-doubts.js');
+    const flags = { envFile: options.envFile };
+    if (options.at !== undefined) await requireSoundClock(context, flags, wholeSecond(options.at), revision);
+    const comparison = await against('history', revision, store.kv.scan({ prefix, revision }));
+    return { ...comparison, isInDoubt: options.at === undefined && (await isReused(context, flags, revision)) };
   } catch (error) {
     if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
     else if (error instanceof StoreError && error.code === 'compacted')

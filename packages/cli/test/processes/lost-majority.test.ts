@@ -83,6 +83,21 @@ describe('the last of three members', () => {
   });
 
   it('is forced to continue alone', async () => {
+    const before = new Date().toISOString();
     await goesOn(startAgain(survivor.dataDirectory, '--force-new-cluster'));
+    // The lost members may have committed writes that the survivor has never seen.
+    const ask = (...argv: readonly string[]) => quorate([...argv, '-e', survivor.address]);
+    for (const argv of [['export'], ['undo', '--prefix', '', '--yes']]) {
+      const { code, err } = await ask(...argv, '--at', before);
+      assert.equal(code, 1);
+      assert.match(
+        err,
+        /has revision 2 for that time, but may lack writes from before .*, when the cluster was forced/,
+      );
+    }
+    const warned = async (revision: string) =>
+      (await ask('undo', '--prefix', '', '--dry-run', '--revision', revision)).err;
+    assert.equal(await warned('1'), '');
+    assert.match(await warned('3'), /was forced or rolled back at .*, so revision 3 may have named another state/);
   });
 });

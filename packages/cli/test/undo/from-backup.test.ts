@@ -111,6 +111,8 @@ test('an undo takes no time from the history if the cluster has lost writes sinc
   t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
   const { err } = await quorate(['undo', '--prefix', 'a/', '--at', at, '--dry-run', '-e', address], backup);
   assert.match(err, /^the history lacks writes from before .* forced or rolled back; reading the backup/m);
+  const byRevision = await quorate(['undo', '--prefix', 'a/', '--revision', '1', '--yes', '-e', address], backup);
+  assert.match(byRevision.err, /revision 1 may have named another state.*\n.*nothing was changed/);
 });
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
@@ -160,7 +162,7 @@ test('an undo takes no time from the history that a wrong clock has dated, by th
   t.mock.method(RevisionDates.prototype, 'doubtOf', () => undefined);
   assert.match((await undoAt(spoiltMs, backup)).err, refusal);
   const missing = await undoAt(soundMs, { QUORATE_BACKUP_URL: `${backup.QUORATE_BACKUP_URL}-missing` });
-  assert.match(missing.err, /warning: the backup's notes of wrong clocks were not read/);
+  assert.match(missing.err, /warning: the backup's notes of wrong clocks and lost writes were not read/);
   for (const { code, out } of [missing, await undoAt(soundMs, backup)])
     assert.deepEqual([code, out.includes('2 to delete')], [0, true]);
 });

@@ -54,6 +54,7 @@ export class MemberCluster implements Cluster {
     const { memberId: id, clusterId, name } = this.#self;
     const status = raft.status();
     const check = this.#replica.checks.status;
+    const { forces } = state.directory;
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -83,6 +84,7 @@ export class MemberCluster implements Cluster {
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
       ...(check && { check }),
+      ...(forces.length > 0 && { forces: forces.map(({ timeMs, revision }) => ({ timeMs, revision })) }),
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
       ...(this.#backup && { backup: this.#backup.status() }),

@@ -5,7 +5,7 @@
  */
 
 import { nodePlatform } from '../adapters/system/platform.js';
-import { systemClock, systemRandom } from '../adapters/system/system.js';
+import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
 import { within } from '../adapters/system/timeouts.js';
 import { withPort } from '../adapters/tcp/listen.js';
 import type { Transport } from '../adapters/tcp/sockets.js';
@@ -102,6 +102,7 @@ async function openIn(
         clientAddress,
         segmentBytes,
         forceNewCluster,
+        dateMs: systemCalendar.dateMs(),
         beginning: beginningOf(settings),
         restores: readBackup !== undefined,
         onSync: times.synced,

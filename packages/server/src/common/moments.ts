@@ -1,4 +1,5 @@
 /** Finds the revision of a time, for the HTTP API and the web page. */
+import type { MemberStatus } from '@quorate/replica';
 import { AHEAD_MS_MAX } from '@quorate/replica/core/maintenance/date-entries';
 import type { Dates } from '@quorate/store/write/revision-dates';
 
@@ -7,7 +8,7 @@ export { AHEAD_MS_MAX };
 export type Moment =
   | { readonly revision: number }
   | {
-      readonly error: 'no-dates' | 'compacted' | 'wrong-clock';
+      readonly error: 'no-dates' | 'compacted' | 'wrong-clock' | 'forced';
       readonly message: string;
       readonly earliestMs?: number;
     };
@@ -16,6 +17,7 @@ export type Moment =
 export function momentAt(
   { dates, revision: latest }: { readonly dates?: Dates | undefined; readonly revision: number },
   dateMs: number,
+  forces: MemberStatus['forces'] = [],
 ): Moment {
   const earliestMs = dates?.earliestMs;
   if (dates === undefined || earliestMs === undefined) {
@@ -36,6 +38,12 @@ export function momentAt(
     const [from, until] = [doubt.from, doubt.until].map((second) => new Date(1000 * second).toISOString());
     const message = `a member's clock is or was wrong: it showed ${from} when changes were already dated ${until}, so that time names no certain revision`;
     return { error: 'wrong-clock', message };
+  }
+  const force = forces.find((one) => dateMs - (dateMs % 1000) < one.timeMs && (revision ?? -1) >= one.revision);
+  if (force !== undefined) {
+    const date = new Date(force.timeMs).toISOString();
+    const message = `the history has revision ${revision} for that time, but may lack writes from before ${date}, when the cluster was forced`;
+    return { error: 'forced', message };
   }
   if (revision !== undefined) return { revision };
   const message = `the history does not reach that time; it begins at ${new Date(earliestMs).toISOString()}`;

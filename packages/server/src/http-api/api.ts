@@ -235,7 +235,7 @@ export class HttpApi implements RequestHandler {
       case 'GET /cluster/status':
         return withMember(({ cluster }) => cluster.status(this.health.misplaced));
       case 'GET /cluster/revision':
-        return withMember(({ keys }) => keys.revisionAt(query));
+        return withMember(({ keys, cluster }) => keys.revisionAt(query, () => cluster.forces));
       case 'GET /cluster/members':
         return withMember(({ cluster }) => cluster.members(query));
       case 'GET /cluster/top':

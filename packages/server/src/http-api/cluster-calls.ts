@@ -7,7 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { excessOf } from '@quorate/proto';
-import type { Cluster, JoinRequest, Kv, Member, MemberInfo } from '@quorate/replica';
+import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { withoutPlace } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
 import * as answers from '../listen/responses.js';
@@ -70,6 +70,10 @@ export class ClusterCalls {
       const answer = this.#answerTo(error);
       return wantsJson ? answer : answers.REGISTRATION_FAILED;
     }
+  }
+
+  get forces(): MemberStatus['forces'] {
+    return this.#cluster.status().forces;
   }
 
   /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */

@@ -13,6 +13,7 @@ import {
   type Consistency,
   type Kv,
   type Limits,
+  type MemberStatus,
   QuorateError,
   type ReadOptions,
   type ServedDoor,
@@ -166,7 +167,7 @@ export class KeyCalls {
   }
 
   /** `GET /cluster/revision?at=MS`. The response names no key, so any user may ask. */
-  async revisionAt(query: string): Promise<HttpResponse> {
+  async revisionAt(query: string, forces: () => MemberStatus['forces']): Promise<HttpResponse> {
     const at = queryParameter(query, 'at') ?? '';
     if (!/^\d{1,15}$/.test(at)) return answers.jsonError(400, 'invalid-argument', 'at must be milliseconds since 1970');
     try {
@@ -175,7 +176,7 @@ export class KeyCalls {
       if (!(error instanceof QuorateError)) throw error;
       return answers.jsonError(error.code === 'permission-denied' ? 403 : 503, error.code, error.message);
     }
-    const moment = momentAt(this.#door.store(), Number(at));
+    const moment = momentAt(this.#door.store(), Number(at), forces());
     return answers.json('revision' in moment ? 200 : moment.error === 'compacted' ? 410 : 409, moment);
   }
 

@@ -48,6 +48,8 @@ export interface BootOptions
   readonly beginning: Beginning;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
+  /** The date of this start, which a force records. Simulations give none. */
+  readonly dateMs?: number;
   /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
   readonly restores?: boolean;
   /** Overrides of BOOTSTRAP_TIMES, for simulations. */
@@ -98,7 +100,7 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   const { clusterId, memberId } = identity;
   const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
   const logOptions = { ...log, onSync, onWrite };
-  yield* forceOnce(seams, logOptions, options.forceNewCluster, isFresh);
+  yield* forceOnce(seams, logOptions, options, isFresh);
   const recovered = yield* recoverInSlices(seams, logOptions, membership?.restored?.state);
   const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
   if (refusal !== undefined) throw new StartRefused(refusal);
@@ -261,24 +263,26 @@ function* recoverInSlices(seams: RecoverySeams, options: WalOptions, restored?: 
  * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
  * otherwise split the new cluster at the next restart.
  */
-function* forceOnce(seams: RecoverySeams, options: WalOptions, isForced: boolean, isFresh: boolean): Booting<void> {
+function* forceOnce(seams: RecoverySeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
   const { disk, trace } = seams;
+  const { forceNewCluster: isForced, dateMs = 0 } = options;
   const wasForced = disk.list('').includes(FORCED_FILE);
   if (isForced && wasForced) {
     const advice = `the last start had --force-new-cluster too: remove the flag. To force again, delete the file \`${FORCED_FILE}\` in the data directory`;
     trace.event('force-ignored', { advice });
   }
   if (isForced === wasForced) return;
-  if (isForced && !isFresh) yield* becomeOnlyMember(seams, options);
+  if (isForced && !isFresh) yield* becomeOnlyMember(seams, log, Math.floor(dateMs));
   yield written((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
   yield written((done) => disk.syncDirectory('', done));
 }
 
 /** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
-function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions): Booting<void> {
+function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions, timeMs: number): Booting<void> {
   const { initial, wal, state } = yield* recoverInSlices(seams, options);
   yield written((done) => wal.whenStarted(done));
-  const plan = planSoleMember(initial, options.memberId, state.store.clusterVersion);
+  const { clusterVersion, revision } = state.store;
+  const plan = planSoleMember(initial, options.memberId, { clusterVersion, revision, timeMs });
   if (plan.kind === 'change') {
     yield written((done) => wal.append(plan.batch, done));
     seams.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });

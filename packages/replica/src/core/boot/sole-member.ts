@@ -37,7 +37,14 @@ export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };
 
-export function planSoleMember(initial: InitialState, self: MemberId, clusterVersion: number = 1): SoleMemberPlan {
+/** The member's store, which has applied all that the member knows to be committed, and the date. */
+export interface SoleStart {
+  readonly clusterVersion: number;
+  readonly revision: number;
+  readonly timeMs: number;
+}
+
+export function planSoleMember(initial: InitialState, self: MemberId, start: SoleStart): SoleMemberPlan {
   let { config } = initial.applied;
   let last = initial.compacted.index;
   for (const entry of initial.entries) {
@@ -47,7 +54,10 @@ export function planSoleMember(initial: InitialState, self: MemberId, clusterVer
     }
   }
   if (!configMembers(config).includes(self)) return { kind: 'stranger' };
-  const changes = changesToSole(config, self, removalContext({ barred: true, severed: true }, clusterVersion));
+  const { clusterVersion, revision, timeMs } = start;
+  const lastTerm = (initial.entries.at(-1) ?? initial.compacted).term;
+  const forcing = { timeMs, commitIndex: initial.applied.index, revision, lastTerm };
+  const changes = changesToSole(config, self, removalContext({ barred: true, severed: true, forcing }, clusterVersion));
   if (changes.length === 0) return { kind: 'done' };
   const { term, vote } = initial.hardState;
   const entries = changes.map(

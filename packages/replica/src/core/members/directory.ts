@@ -19,6 +19,7 @@ import {
   shaped,
 } from '../common/json-shape.js';
 import { type CheckRecord, withinConfig } from './check-record.js';
+import { type Force, type Forcing, isForcing, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
 import { type Branch, isTimeline, type Timeline } from './timeline.js';
@@ -116,6 +117,8 @@ interface DirectoryRecord {
   readonly removed: readonly MemberId[];
   /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
   readonly severed?: true;
+  /** Omitted when empty. */
+  readonly forces?: readonly Force[];
   /** The removed members that may not rejoin by themselves. Omitted when empty. */
   readonly barred?: readonly MemberId[];
   /** Omitted when empty. */
@@ -138,12 +141,13 @@ export interface Removal {
   readonly barred: boolean;
   /** True if `--force-new-cluster` removes the member. */
   readonly severed: boolean;
+  readonly forcing?: Forcing | undefined;
 }
 
 /** Encodes the `context` of a configuration change that removes a member. */
-export function removalContext({ barred, severed }: Removal, clusterVersion: number): Uint8Array {
-  if (barred && clusterVersion >= BARRING_VERSION) return new TextEncoder().encode(JSON.stringify({ barred, severed }));
-  return severed ? SEVERED_CONTEXT : new Uint8Array(0);
+export function removalContext(removal: Removal, clusterVersion: number): Uint8Array {
+  if (removal.barred && clusterVersion >= BARRING_VERSION) return new TextEncoder().encode(JSON.stringify(removal));
+  return removal.severed ? SEVERED_CONTEXT : new Uint8Array(0);
 }
 
 /**
@@ -174,6 +178,7 @@ export class Directory {
   readonly #barred = new Set<MemberId>();
   #check: CheckRecord | undefined;
   #isSevered = false;
+  #forces: readonly Force[] = [];
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
@@ -239,6 +244,11 @@ export class Directory {
     return this.#isSevered;
   }
 
+  /** Oldest first. */
+  get forces(): readonly Force[] {
+    return this.#forces;
+  }
+
   /** The voters that the first leader has recorded. The list outlives their removal, and so do their marks. */
   get firstVoters(): readonly FirstVoter[] {
     return this.#firstVoters;
@@ -276,7 +286,8 @@ export class Directory {
   applyConfigChange(change: ConfigChange, config: ConfigState, index = 1): void {
     this.#changed();
     const added = change.context.length === 0 ? undefined : decodeMembers(change.context);
-    const removal = shaped<Removal>(change.context, { barred: isFlag, severed: isFlag });
+    const removal = shaped<Removal>(change.context, { barred: isFlag, severed: isFlag, forcing: [isForcing] });
+    if (removal?.forcing !== undefined) this.#forces = withForce(this.#forces, removal.forcing, index);
     if (added?.length === 0 || removal?.severed === true) {
       this.#isSevered = true;
       this.#branch = this.branchAt(index - 1);
@@ -364,6 +375,7 @@ export class Directory {
       removed,
       check: this.#check,
       ...(this.#isSevered ? { severed: true } : {}),
+      ...(this.#forces.length > 0 ? { forces: this.#forces } : {}),
       ...(barred.length > 0 ? { barred } : {}),
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,
@@ -389,6 +401,7 @@ export class Directory {
     for (const id of record.barred ?? []) directory.#barred.add(id);
     directory.#check = record.check;
     directory.#isSevered = record.severed === true;
+    directory.#forces = record.forces ?? [];
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;
     directory.#branch = record.branch;

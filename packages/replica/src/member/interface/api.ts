@@ -251,6 +251,11 @@ export interface MemberStatus {
   readonly clusterVersion?: number;
   /** The latest comparison of the members' states. Absent before the first one. */
   readonly check?: CheckStatus;
+  /**
+   * The last uses of `--force-new-cluster`, oldest first. Writes after `revision` and before `timeMs` may have been lost, and their revisions
+   * used again. Absent if there was none.
+   */
+  readonly forces?: readonly { readonly timeMs: number; readonly revision: number }[];
   /** The host:port at which this member currently reaches each member, by member id. Early releases omit this field. */
   readonly reachedAt?: Readonly<Record<number, string>>;
   /** Index of the last log entry that each member has stored, by member id. Only the leader reports these indexes. */

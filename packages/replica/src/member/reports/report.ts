@@ -139,6 +139,7 @@ const STATUS: Shape<ReportedStatus> = {
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
   check: [(value) => hasShape(value, CHECK_STATUS)],
+  forces: [listOf<{ timeMs: number; revision: number }>({ timeMs: isInteger, revision: isInteger })],
   matchIndex: areNumbers,
   backup: [isObject],
 };

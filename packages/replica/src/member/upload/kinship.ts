@@ -2,10 +2,21 @@
  * Decides whether the bucket's last files are this cluster's own, or those of a copy of its disks. Indexes, terms and the entries of an
  * election prove nothing, because two copies make the same ones.
  */
-import { ArchiveError, asProblem, type FullRecord, type LogFile, type LogRef, parseLogName } from '@quorate/archive';
+import {
+  ArchiveError,
+  asProblem,
+  type FullRecord,
+  isFinished,
+  type LogFile,
+  type LogRef,
+  listFulls,
+  parseLogName,
+  type TimelineRecord,
+} from '@quorate/archive';
 import { dateIn } from '../../core/state/command-version.js';
 import type { LeaderContext } from './context.js';
 import { contradicts, isAtHand } from './log-upload.js';
+import { newestLog } from './survey.js';
 
 const FILES_COMPARED_MAX = 100;
 
@@ -53,4 +64,28 @@ function postdates({ replica, calendar }: LeaderContext, full: FullRecord): bool
     if (second !== undefined) return second * 1000 > full.timeMs && second * 1000 <= calendar.dateMs();
   }
   return false;
+}
+
+type Parent = NonNullable<TimelineRecord['parent']>;
+
+/**
+ * Moves a forced cluster's branch back to its last commit, unless its later entries are those of the parent. A deposed leader may have a
+ * longer log than the bucket, and none of the last acknowledged writes.
+ */
+export async function withoutOwnTail(context: LeaderContext, parent: Parent): Promise<Parent> {
+  const { archive, attempts, replica } = context;
+  const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
+  if (force === undefined || force.commitIndex >= parent.index) return parent;
+  const log = await attempts.repeated((signal) => newestLog(archive, parent.timeline, force.commitIndex, signal));
+  const full = (await attempts.repeated((signal) => listFulls(archive, parent.timeline, signal))).findLast(isFinished);
+  const last = Math.max(log?.last ?? 0, full?.index ?? 0);
+  if (last <= force.commitIndex) return parent;
+  const file = log?.last === last ? await readOrFault(context, log) : undefined;
+  const term =
+    file === undefined ? full?.record?.term : file instanceof ArchiveError ? undefined : file.entries.at(-1)?.term;
+  // The last term proves as much as the entry's own, because a leader's entries follow one log.
+  const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
+  if (isShared) return parent;
+  // The parent may have grown since the branch, which only the noted end shows.
+  return { ...parent, index: force.commitIndex, lastIndex: Math.min(last, parent.lastIndex) };
 }

@@ -15,7 +15,7 @@ import { encodePublication } from '../../core/members/directory.js';
 import type { Branch } from '../../core/members/timeline.js';
 import { REVISION_GAP } from '../../rebuild/revision-gap.js';
 import type { LeaderContext } from './context.js';
-import { isOfAnotherCopy, kinshipOfLog, readOrFault } from './kinship.js';
+import { isOfAnotherCopy, kinshipOfLog, readOrFault, withoutOwnTail } from './kinship.js';
 import { isAtHand, type LogEnd } from './log-upload.js';
 import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
 
@@ -59,7 +59,8 @@ export async function claimTimeline(context: LeaderContext, hasHadUploads: boole
   const copy = newestFull(await attempts.repeated((signal) => listFulls(archive, timeline.id, signal)))?.record
     ?.timeline;
   const notes = branch && (await attempts.repeated((signal) => readNotes(archive, branch.id, signal)));
-  const record = copy ?? recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
+  const drafted = recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
+  const record = copy ?? { ...drafted, parent: drafted.parent && (await withoutOwnTail(context, drafted.parent)) };
   const isMissed =
     stored === undefined && copy === undefined && (hasHadUploads || timeline.id === context.start.timeline);
   if (isMissed) context.start.missedMs ??= Math.floor(context.calendar.dateMs());

@@ -23,6 +23,8 @@ import {
 } from '../../../src/core/members/peer-view.js';
 import { noTrace } from '../../../src/seams/index.js';
 
+const START = { clusterVersion: 1, revision: 1, timeMs: 0 };
+
 const CLUSTER = 77;
 const plan = { clusterId: CLUSTER, memberId: 1, size: 3 };
 
@@ -214,6 +216,7 @@ describe('a member forced to be the only one', () => {
           entries,
         },
         1,
+        START,
       );
       assert.ok(made.kind === 'change');
       let present: ConfigState = from;
@@ -227,8 +230,8 @@ describe('a member forced to be the only one', () => {
   }
 
   it('needs no change when it is alone, and is refused as a stranger', () => {
-    assert.equal(planSoleMember(quiet([1]), 1).kind, 'done');
-    assert.equal(planSoleMember(quiet([2, 3]), 1).kind, 'stranger');
-    assert.equal(planSoleMember(quiet([]), 1).kind, 'stranger');
+    assert.equal(planSoleMember(quiet([1]), 1, START).kind, 'done');
+    assert.equal(planSoleMember(quiet([2, 3]), 1, START).kind, 'stranger');
+    assert.equal(planSoleMember(quiet([]), 1, START).kind, 'stranger');
   });
 });

@@ -11,6 +11,7 @@ import {
   readCatalog,
   readTimelines,
 } from '@quorate/archive';
+import { putOf } from '@quorate/store';
 import { Directory } from '../../../src/core/members/directory.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../../src/rebuild/revision-gap.js';
@@ -66,6 +67,37 @@ test('a forced new cluster goes on in a child timeline', async () => {
   assert.deepEqual(backed.names(`${parent}/`), old);
   await backed.assertRestores();
 });
+
+for (const isDeposed of [true, false]) {
+  test(`a forced member's uncommitted entries count as the parent's ${isDeposed ? 'not if they differ' : 'if they are equal'}`, async () => {
+    const backed = await BackedUpCluster.started({ size: 3 });
+    await backed.write(2, 1_500);
+    const { leader: survivor, cluster } = backed;
+    const others = cluster.followers;
+    const appendAlone = async (): Promise<void> => {
+      for (const member of others) member.kill();
+      for (let count = 0; count < 30; count++) survivor.execute(putOf(`tail/${count}`, Buffer.alloc(0)));
+      await backed.run(100);
+    };
+    if (isDeposed) {
+      await appendAlone();
+      survivor.kill();
+      for (const member of others) member.start();
+    }
+    await backed.write(2, 1_500);
+    await backed.uploaded();
+    const { uploadedIndex } = backed.status();
+    if (!isDeposed) await appendAlone();
+    force(backed, survivor);
+    await backed.write(1, 1_500);
+    await backed.uploaded();
+    const { parent } = (await backed.archive.readTimeline(backed.status().timeline ?? '')) ?? {};
+    assert.ok(parent);
+    const { warnings } = await rebuild(backed.archive, { kind: 'latest' });
+    if (isDeposed) assert.deepEqual([parent.index < parent.lastIndex, parent.lastIndex], [true, uploadedIndex]);
+    assert.equal(/lacks entries/.test(warnings.join()), isDeposed);
+  });
+}
 
 test('a cluster that finds a second writer in its timeline leaves it', async () => {
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
@@ -408,6 +440,8 @@ test('pruning deletes no timeline that only another key restores', async () => {
   const { bucket, leader, cluster } = backed;
   for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
   await backed.uploaded();
+  // The leader stores its commit index with its next entry. Without the old key, nothing else shows that the uploads were its own.
+  await backed.write(1);
   backed.configure(leader, { keys: [keyOf(2)] });
   force(backed, leader);
   await backed.write(2, 1_500);

@@ -52,7 +52,9 @@ export const HISTORY: Table<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'ke
     browse(context, function* (view) {
       if (view.spend(1)) yield;
       const found =
-        given.dateMs === undefined ? { revision: given.revision ?? view.revision } : momentAt(view, given.dateMs);
+        given.dateMs === undefined
+          ? { revision: given.revision ?? view.revision }
+          : momentAt(view, given.dateMs, context.cluster.status().forces);
       if ('error' in found) throw notFound(found.message);
       return { revision: readable(view, found.revision), dateMs: view.dates.dateOf(found.revision) };
     }),

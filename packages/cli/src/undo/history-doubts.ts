@@ -1,8 +1,8 @@
 /**
- * Checks a time of the history against the backup. A member forgets a wrong clock when it loads a snapshot, and a cluster that was forced or
+ * Checks a moment of the history against the backup. A member forgets a wrong clock when it loads a snapshot, and a cluster that was forced or
  * rolled back does not know the writes that it has lost.
  */
-import { type Archive, openArchive, type TimelineRecord } from '@quorate/archive';
+import { type Archive, type Catalog, openArchive, readCatalog, type TimelineRecord } from '@quorate/archive';
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import { backupOptions } from '@quorate/server/config/backup-settings';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
@@ -14,6 +14,8 @@ import { statusOf } from './from-backup.js';
 
 /** Milliseconds for which the bucket may hold up an undo that has no other need of it. */
 const LISTING_MS_MAX = 5000;
+/** Milliseconds after a force for which somebody may still have a revision from before it in mind. */
+const REMINDER_MS = 7 * 86_400_000;
 
 /** Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the history may lack some. */
 export async function requireSoundClock(
@@ -29,7 +31,8 @@ export async function requireSoundClock(
       if (error instanceof WrongClock) return undefined;
       throw error;
     });
-  const { clocks = [], lossMs = 0 } = await evidenceOf(context, flags);
+  const { clocks = [], losses = [] } = await evidenceOf(context, flags);
+  const lossMs = losses[0]?.timeMs ?? 0;
   if (timeMs < lossMs)
     throw new BeforeHistory(
       EXIT.failed,
@@ -47,24 +50,57 @@ export async function requireSoundClock(
   }
 }
 
-interface Evidence {
-  readonly clocks?: readonly ClockNote[];
-  /** The date at which the cluster last left entries behind in an earlier timeline. */
-  readonly lossMs?: number | undefined;
+/** Warns if the revision may have named another state before a force or a rollback. Returns true if the backup shows that it has. */
+export async function isReused(context: Context, flags: BucketFlags, revision: number): Promise<boolean> {
+  const { forces = [] } = (await statusOf(context).catch(() => undefined)) ?? {};
+  const { losses = [] } = await evidenceOf(context, flags);
+  const loss = losses.find(({ timeMs, highestRevision }) => {
+    const force = forces.findLast((one) => one.timeMs <= timeMs);
+    return (force?.revision ?? 0) < revision && revision <= highestRevision;
+  });
+  const force = forces.findLast((one) => one.revision < revision && Date.now() - one.timeMs < REMINDER_MS);
+  const sinceMs = (loss ?? force)?.timeMs;
+  if (sinceMs !== undefined) {
+    const cause = `the cluster was forced or rolled back at ${momentOf(sinceMs)}`;
+    warn(context.io, [
+      `${cause}, so revision ${revision} may have named another state before then; --at tells them apart`,
+    ]);
+  }
+  return loss !== undefined;
 }
 
-async function lossOf(
-  archive: Archive,
-  own: TimelineRecord | undefined,
-  signal: AbortSignal,
-): Promise<number | undefined> {
+/** A place where the cluster has left entries behind in an earlier timeline. */
+interface Loss {
+  readonly timeMs: number;
+  /** The highest revision of that timeline. */
+  readonly highestRevision: number;
+}
+
+interface Evidence {
+  readonly clocks?: readonly ClockNote[];
+  /** Newest first. */
+  readonly losses?: readonly Loss[];
+}
+
+async function lossesOf(archive: Archive, own: TimelineRecord | undefined, signal: AbortSignal): Promise<Loss[]> {
   const seen = new Set<string>();
+  const losses: Loss[] = [];
+  let catalog: Catalog | undefined;
   for (let record = own; record?.parent !== undefined && !seen.has(record.id); ) {
-    if (record.parent.index < record.parent.lastIndex) return record.timeMs;
+    const { timeline, index, lastIndex } = record.parent;
+    if (index < lastIndex) {
+      // A loss counts even if the catalog is too slow to give its extent.
+      catalog ??= await readCatalog(archive, signal, {}).catch(() => undefined);
+      const highestRevision = catalog?.timelines.find(({ id }) => id === timeline)?.highestRevision;
+      losses.push({ timeMs: record.timeMs, highestRevision: highestRevision ?? record.revision });
+    }
     seen.add(record.id);
-    record = await archive.readTimeline(record.parent.timeline, signal);
+    record = await archive.readTimeline(timeline, signal).catch((error: unknown) => {
+      if (losses.length === 0) throw error;
+      return undefined;
+    });
   }
-  return undefined;
+  return losses;
 }
 
 /** A bucket that is down must not stop an undo from the history, so a failure is a warning. */
@@ -84,10 +120,10 @@ async function evidenceOf(context: Context, flags: BucketFlags): Promise<Evidenc
     ]);
     return {
       clocks: clocks.filter((note) => isEvidence(note, record?.timeMs ?? 0)),
-      lossMs: await lossOf(archive, record, signal),
+      losses: await lossesOf(archive, record, signal),
     };
   } catch (error) {
-    warn(io, [`the backup's notes of wrong clocks were not read: ${(error as Error).message}`]);
+    warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
     return {};
   }
 }

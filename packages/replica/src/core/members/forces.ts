@@ -1,0 +1,35 @@
+/**
+ * What a cluster remembers of `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
+ * its history from the last commit until the force may not be the one that clients saw.
+ *
+ * Release 0.6.0 ignores these records, so they are no part of the state's hash.
+ */
+import { hasShape, isInteger, type Shape } from '../common/json-shape.js';
+
+/** The forced member's knowledge at its start. */
+export interface Forcing {
+  readonly timeMs: number;
+  /** The last index that it knew to be committed, and the revision there. */
+  readonly commitIndex: number;
+  readonly revision: number;
+  /** The term of its last entry. */
+  readonly lastTerm: number;
+}
+
+export interface Force extends Forcing {
+  /** The last entry before the first removal. */
+  readonly index: number;
+}
+
+const FORCES_MAX = 16;
+const FORCING: Shape<Forcing> = { timeMs: isInteger, commitIndex: isInteger, revision: isInteger, lastTerm: isInteger };
+
+export function isForcing(value: unknown): boolean {
+  return hasShape(value, FORCING);
+}
+
+/** Returns the forces after the removal at `index`. Each removal of one force repeats its record. */
+export function withForce(forces: readonly Force[], forcing: Forcing, index: number): readonly Force[] {
+  if (forces.at(-1)?.commitIndex === forcing.commitIndex) return forces;
+  return [...forces, { ...forcing, index: index - 1 }].slice(-FORCES_MAX);
+}
