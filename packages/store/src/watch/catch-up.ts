@@ -28,7 +28,7 @@ import { historyScan } from '../history/history-scan.js';
 import type { Key } from '../model/types.js';
 import type { Store } from '../store.js';
 import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
-import type { WatchEvent } from './types.js';
+import type { WatchEvent, WatchLimits } from './types.js';
 import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
 
 /** A cost in steps that ends the current poll. */
@@ -393,8 +393,15 @@ export class CatchUp {
 
   /** Continues delivering the events in `reading` to the cohort's watchers. */
   #handOut(cohort: Cohort, reading: Reading, stepsMax: number): number {
-    reading.call ??= nextCall(cohort.set, reading, this.#owner.limits.bytesPerCallMax);
+    const { limits } = this.#owner;
+    reading.call ??= nextCall(cohort.set, reading, limits);
     const { call } = reading;
+    if (call === undefined) {
+      cohort.set.position = (reading.events[reading.handed] as WatchEvent).keyValue.modRevision;
+      cohort.reading = undefined;
+      cohort.isAtLarge = true;
+      return limits.sliceSteps;
+    }
     let steps = 0;
     for (let match = call.matches[call.match]; match !== undefined; match = call.matches[call.match]) {
       call.watchers ??= match.group.watchers.values();
@@ -415,28 +422,31 @@ export class CatchUp {
 }
 
 /**
- * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesMax` bytes. The final batch of a history read ends
- * at `reading.through`.
+ * Builds the next batch of events. A batch holds whole revisions, totalling about `bytesPerCallMax` bytes. The final batch of a history read
+ * ends at `reading.through`. Returns undefined if the next revision alone matches too many ranges, which makes it a large one.
  */
-function nextCall(set: WatcherSet, reading: Reading, bytesMax: number): Call {
+function nextCall(
+  set: WatcherSet,
+  reading: Reading,
+  { bytesPerCallMax, pairsAtOnceMax }: WatchLimits,
+): Call | undefined {
   const { events, handed } = reading;
+  const revisionAt = (at: number): number => events[at]?.keyValue.modRevision ?? 0;
   let bytes = 0;
   let end = handed;
-  let revision = 0;
   for (let event = events[end]; event !== undefined; event = events[end]) {
     const { keyValue, previous } = event;
-    if (bytes >= bytesMax && keyValue.modRevision !== revision) break;
-    revision = keyValue.modRevision;
+    if (bytes >= bytesPerCallMax && keyValue.modRevision !== revisionAt(end - 1)) break;
     bytes += keyValue.key.length + keyValue.value.length + (previous === undefined ? 0 : previous.value.length);
     end++;
   }
-  const isLast = end === events.length;
-  const part = handed === 0 && isLast ? events : events.slice(handed, end);
-  return {
-    matches: set.match(part),
-    through: isLast ? reading.through : revision,
-    end,
-    match: 0,
-    watchers: undefined,
-  };
+  for (;;) {
+    const isLast = end === events.length;
+    const matches = set.match(handed === 0 && isLast ? events : events.slice(handed, end), pairsAtOnceMax);
+    if (typeof matches !== 'number')
+      return { matches, through: isLast ? reading.through : revisionAt(end - 1), end, match: 0, watchers: undefined };
+    end = handed + matches;
+    while (end > handed && revisionAt(end - 1) === revisionAt(end)) end--;
+    if (end === handed) return undefined;
+  }
 }

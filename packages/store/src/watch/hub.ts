@@ -361,17 +361,23 @@ export class WatchHub {
     // events of unwatched keys may then have been left out on purpose.
     assert(isPartial || first === this.#frontier + 1, () => `published ${first} after ${this.#frontier}`);
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
-    const late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
+    let late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
     if (deferred !== undefined) {
       // A large deletion has too many events for one turn. Its watchers get them later, and all other watchers stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
       this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1);
     }
+    let matches = this.#synced.match(events, this.limits.pairsAtOnceMax);
+    if (typeof matches === 'number') {
+      // The watchers of these keys are too many for one turn, so they read the events from the history.
+      late = [...late, ...this.#synced.removeWatchersOf([hullOf(events)], revision)];
+      matches = [];
+    }
     // Record the revision as published before calling any sink. If a sink then opens a watcher at this revision, the new watcher reads the
     // revision's events from the history.
     this.#frontier = revision;
-    for (const match of this.#synced.match(events)) {
+    for (const match of matches) {
       for (const watcher of match.group.watchers) this.#hand(watcher, match, revision);
     }
     this.#synced.position = this.#frontier + 1;
@@ -522,4 +528,11 @@ export class WatchHub {
     this.#close(watcher);
     this.#owner.faulted(error);
   }
+}
+
+/** Returns the smallest range with the keys of all events, of which there must be one. */
+function hullOf(events: readonly WatchEvent[]): KeyRange {
+  const keys = events.map(({ keyValue }) => keyValue.key);
+  const last = keys.reduce((one, other) => (one > other ? one : other));
+  return { key: keys.reduce((one, other) => (one < other ? one : other)), rangeEnd: `${last}\0` };
 }

@@ -115,6 +115,12 @@ function findBelow<Item>(node: Node<Item> | undefined, key: Key, found: (item: I
   findBelow(node.right, key, found);
 }
 
+function hasBelow<Item>(node: Node<Item> | undefined, key: Key): boolean {
+  if (node === undefined || !isAfter(node.maxEnd, key)) return false;
+  if (node.start > key) return hasBelow(node.left, key);
+  return isAfter(node.end, key) || hasBelow(node.left, key) || hasBelow(node.right, key);
+}
+
 export class IntervalTree<Item> {
   #root: Node<Item> | undefined;
 
@@ -137,6 +143,11 @@ export class IntervalTree<Item> {
   /** Calls `found` for every item whose interval contains `key`. */
   find(key: Key, found: (item: Item) => void): void {
     findBelow(this.#root, key, found);
+  }
+
+  /** Whether any interval contains the key. Unlike find(), this does not visit them all. */
+  has(key: Key): boolean {
+    return hasBelow(this.#root, key);
   }
 
   get height(): number {

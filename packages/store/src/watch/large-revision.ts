@@ -13,6 +13,7 @@ import type { HeldHistory } from '../history/held-history.js';
 import { revisionInSlices } from '../history/history-scan.js';
 import type { Key } from '../model/types.js';
 import { EventSelection } from './event-selection.js';
+import { RangeIndex } from './range-index.js';
 import type { WatchEvent, WatchLimits } from './types.js';
 import type { HubWatcher, Match, WatcherSet, WatchGroup } from './watcher-set.js';
 
@@ -30,6 +31,9 @@ export interface LargeRevisionOwner {
    */
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
+
+/** An event takes at least as much memory as so many references to it. */
+const PAIRS_PER_EVENT = 16;
 
 /** Work that pauses after each slice, and yields the slice's cost in steps. */
 type Sliced<Result> = Generator<number, Result>;
@@ -61,28 +65,29 @@ export function* deliverLargeRevision(owner: LargeRevisionOwner, history: HeldHi
 
 /** Reads the events of the `served` groups, by default of all groups. Returns undefined if the events exceed `eventsPerRevisionMax`. */
 function* readMatches(
-  { changesPerReadMax, eventsPerRevisionMax, sliceSteps }: WatchLimits,
+  { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps }: WatchLimits,
   history: HeldHistory,
   set: WatcherSet,
-  served: ReadonlySet<WatchGroup> | undefined,
+  served: RangeIndex<WatchGroup> | undefined,
 ): Sliced<Match[] | undefined> {
   const all: WatchEvent[] = [];
   const matched = new Map<WatchGroup, WatchEvent[]>();
-  const isServed = (group: WatchGroup): boolean => served?.has(group) ?? true;
-  const isWanted = (key: Key): boolean => {
-    let isWatched = false;
-    set.visitGroups(key, (group) => {
-      isWatched ||= isServed(group);
-    });
-    return isWatched;
-  };
+  const isWanted = (key: Key): boolean => served?.covers(key) ?? set.isWatched(key);
   const options = { previous: set.wantsPrevious, isWanted };
+  let [pairs, slicedPairs] = [0, 0];
   for (const events of revisionInSlices(history, set.range, set.position, changesPerReadMax, options)) {
     for (const event of events) {
       all.push(event);
-      set.visitGroups(event.keyValue.key, (group) => {
-        if (isServed(group) && matched.get(group)?.push(event) === undefined) matched.set(group, [event]);
-      });
+      const pair = (group: WatchGroup): void => {
+        if (matched.get(group)?.push(event) === undefined) matched.set(group, [event]);
+        pairs++;
+      };
+      if (served === undefined) set.visitGroups(event.keyValue.key, pair);
+      else served.find(event.keyValue.key, pair);
+      if (pairs - slicedPairs < pairsAtOnceMax) continue;
+      if (pairs > PAIRS_PER_EVENT * eventsPerRevisionMax) return undefined;
+      slicedPairs = pairs;
+      yield sliceSteps;
     }
     if (all.length > eventsPerRevisionMax) return undefined;
     yield sliceSteps;
@@ -96,17 +101,34 @@ function* readMatches(
 }
 
 /** Returns the groups whose events fit into memory together, and closes the watchers of the other groups. */
-function* chooseServed(owner: LargeRevisionOwner, history: HeldHistory, set: WatcherSet): Sliced<Set<WatchGroup>> {
-  const { changesPerReadMax, eventsPerRevisionMax, sliceSteps } = owner.limits;
+function* chooseServed(
+  owner: LargeRevisionOwner,
+  history: HeldHistory,
+  set: WatcherSet,
+): Sliced<RangeIndex<WatchGroup>> {
+  const { changesPerReadMax, eventsPerRevisionMax, pairsAtOnceMax, sliceSteps } = owner.limits;
   const revision = set.position;
   const counts = new Map<WatchGroup, number>();
-  const count = (group: WatchGroup): void => void counts.set(group, 1 + (counts.get(group) ?? 0));
+  let pairs = 0;
+  const count = (group: WatchGroup): void => {
+    counts.set(group, 1 + (counts.get(group) ?? 0));
+    pairs++;
+  };
+  const keys: Key[] = [];
   const isWanted = (key: Key): boolean => {
-    set.visitGroups(key, count);
+    keys.push(key);
     return false;
   };
-  for (const _ of revisionInSlices(history, set.range, revision, changesPerReadMax, { isWanted })) yield sliceSteps;
-  const served = new Set<WatchGroup>();
+  for (const _ of revisionInSlices(history, set.range, revision, changesPerReadMax, { isWanted })) {
+    for (const key of keys.splice(0)) {
+      set.visitGroups(key, count);
+      if (pairs < pairsAtOnceMax) continue;
+      pairs = 0;
+      yield sliceSteps;
+    }
+    yield sliceSteps;
+  }
+  const served = new RangeIndex<WatchGroup>();
   const ended: HubWatcher[] = [];
   let eventsLeft = eventsPerRevisionMax;
   for (const [group, events] of [...counts].toSorted(([, left], [, right]) => left - right)) {

@@ -45,6 +45,11 @@ export class RangeIndex<Item extends KeyRange> {
     this.#tree.find(key, found);
   }
 
+  /** Whether any item's range contains the key. */
+  covers(key: Key): boolean {
+    return this.#keys.has(key) || this.#tree.has(key);
+  }
+
   /** Yields all items. The caller may remove items while it iterates. */
   *all(): IterableIterator<Item> {
     yield* this.#keys.values();

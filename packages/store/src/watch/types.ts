@@ -119,6 +119,11 @@ export interface WatchLimits {
   /** A revision with more events than this is delivered over several turns (large-revision.ts). */
   readonly eventsAtOnceMax: number;
   /**
+   * Number of pairs of an event and a watched range that are matched in one turn, beside one pair for each range. Thousands of ranges may
+   * overlap, so the number of events does not bound this work or its memory.
+   */
+  readonly pairsAtOnceMax: number;
+  /**
    * Maximum number of events kept in memory for one revision. If a revision has more events, the watchers whose events do not fit are
    * closed: see WatchSink.compacted().
    */
@@ -141,6 +146,7 @@ export const WATCH_LIMITS: WatchLimits = {
   watchersMax: 1_000_000,
   changesPerReadMax: 1_000,
   eventsAtOnceMax: 1_000,
+  pairsAtOnceMax: 100_000,
   eventsPerRevisionMax: Number.MAX_SAFE_INTEGER,
   bytesPerCallMax: 1024 * 1024,
   sliceSteps: 2_000,

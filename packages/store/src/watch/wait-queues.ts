@@ -74,14 +74,13 @@ export class WaitQueues {
     const range = { key: `${prefix}0`, rangeEnd: `${prefix}g` };
     const counted = store.range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     if (counted.kind !== 'range' || counted.count > KEYS_MAX) return undefined;
-    const read = store.range(rangeOf(range.key, range.rangeEnd));
+    const read = store.range(rangeOf(range.key, range.rangeEnd, { keysOnly: true }));
     if (read.kind !== 'range') return undefined;
+    // The closures below last as long as the queue, so they must not mention `read`.
+    const startRevision = read.revision + 1;
     const queue = new WaitQueue(prefix, holdersMax, read, {
       watch: (sink) =>
-        this.#owner.watch(
-          { ...range, startRevision: read.revision + 1, previous: false, noPut: false, noDelete: false },
-          sink,
-        ),
+        this.#owner.watch({ ...range, startRevision, previous: false, noPut: false, noDelete: false }, sink),
       ended: () => this.#queues.delete(prefix),
     });
     this.#queues.set(prefix, queue);

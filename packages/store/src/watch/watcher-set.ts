@@ -187,11 +187,7 @@ export class WatcherSet {
   }
 
   isWatched(key: Key): boolean {
-    let isWatched = false;
-    this.#groups.find(key, () => {
-      isWatched = true;
-    });
-    return isWatched;
+    return this.#groups.covers(key);
   }
 
   /** Adds a watcher. The watcher must not belong to another set or be behind this set's position. */
@@ -233,9 +229,13 @@ export class WatcherSet {
   /**
    * Finds the watch groups whose key ranges match any of the events. Returns each such group with its matching events, in their original
    * order. Groups that match all the events share one EventSelection.
+   *
+   * If there are too many pairs (see WatchLimits.pairsAtOnceMax), returns instead the number of first events that fit.
    */
-  match(events: readonly WatchEvent[]): Match[] {
+  match(events: readonly WatchEvent[], pairsMax: number): Match[] | number {
     const touched: WatchGroup[] = [];
+    let pairsLeft = pairsMax + this.#groups.size;
+    let fitting = 0;
     for (const event of events) {
       this.#groups.find(event.keyValue.key, (group) => {
         if (group.matched === undefined) {
@@ -243,7 +243,13 @@ export class WatcherSet {
           touched.push(group);
         }
         group.matched.push(event);
+        pairsLeft--;
       });
+      if (pairsLeft < 0) {
+        for (const group of touched) group.matched = undefined;
+        return fitting;
+      }
+      fitting++;
     }
     const whole = new EventSelection(events);
     return touched.map((group) => {

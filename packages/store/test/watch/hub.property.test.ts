@@ -113,6 +113,7 @@ const anyStep: fc.Arbitrary<Step> = fc.oneof(
 const anyLimits: fc.Arbitrary<Partial<WatchLimits>> = fc.record({
   changesPerReadMax: fc.integer({ min: 1, max: 6 }),
   eventsAtOnceMax: fc.constantFrom(1, 1, 2, 4, 1000),
+  pairsAtOnceMax: fc.constantFrom(1, 2, 1000),
   bytesPerCallMax: fc.constantFrom(1, 6, 1000),
   sliceSteps: fc.integer({ min: 1, max: 12 }),
   cohortRevisions: fc.integer({ min: 1, max: 10 }),

@@ -278,3 +278,24 @@ test('a prepared batch is converted once, in slices', () => {
   while (converted.prepare(events));
   assert.deepEqual([converted.of(events), conversions], [[...events.keys()], 2500]);
 });
+
+for (const [eventsPerRevisionMax, served] of [
+  [1_000, 60],
+  [100, 2],
+] as const) {
+  test(`a write that matches many overlapping ranges is matched in slices, and ${served} of them fit`, () => {
+    const bench = new Bench({ pairsAtOnceMax: 100, eventsPerRevisionMax });
+    const sinks = Array.from({ length: 60 }, () => new Recorder());
+    for (const [at, sink] of sinks.entries()) bench.watch(watchOf('k', `l${at}`), sink);
+    const outside = new Recorder();
+    bench.watch(watchOf('m', 'n'), outside);
+    const success = Array.from({ length: 50 }, (_, at) => put(`k${at}`, 'v'));
+    bench.apply({ kind: 'txn', compares: [], success, failure: [] });
+    bench.apply(put('m', 'v'));
+    const reached = (): number => sinks.filter(({ arrays }) => arrays[0]?.length === 50).length;
+    assert.deepEqual([reached(), outside.arrays.length], [0, 1]);
+    let turns = 0;
+    while (bench.hub.poll(1)) turns++;
+    assert.deepEqual([turns >= 15, reached(), bench.hub.stats.watchers], [true, served, served + 1]);
+  });
+}
