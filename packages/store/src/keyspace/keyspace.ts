@@ -3,6 +3,7 @@
  * for validation and for assigning revisions.
  */
 
+import { compareBytes } from '../bytes/bytes.js';
 import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
@@ -71,8 +72,10 @@ export class Keyspace {
   };
   /** Bytes of all history that the sweep has freed. */
   #freedBytes = 0;
+  readonly compareValues: typeof compareBytes;
 
   constructor(platform: Platform, slabBytes: number) {
+    this.compareValues = platform.compare ?? compareBytes;
     this.slabs = new Slabs(platform, slabBytes);
     this.keys = new KeyTable(platform);
     this.leases = new Leases(platform, this.keys);

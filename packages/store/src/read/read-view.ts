@@ -1,7 +1,7 @@
 /** Defines a read-only view of the keyspace, and counts the keys in a range. */
 import { endOf } from '../keyspace/cursor.js';
 import type { RecordReader } from '../keyspace/record.js';
-import { type Node, rank } from '../keyspace/tree.js';
+import { childIndex, type Node, rank } from '../keyspace/tree.js';
 import type { Versions } from '../keyspace/versions.js';
 import type { Key, KeyRange, RangeOperation } from '../model/types.js';
 
@@ -26,4 +26,25 @@ export function countLatest(root: Node, versions: Versions, range: KeyRange): nu
   const end = endOf(range);
   if (end === undefined) return root.live - rank(root, versions, range.key);
   return range.key < end ? rank(root, versions, end) - rank(root, versions, range.key) : 0;
+}
+
+/** Number of keys, live or deleted, that a Cursor passes in the range. Visits each leaf, but only the keys at the range's ends. */
+export function countEntries(root: Node, versions: Versions, range: KeyRange, isLiveOnly: boolean): number {
+  const count = (from: Node, start: Key | undefined, end: Key | undefined): number => {
+    if (isLiveOnly && from.live === 0) return 0;
+    // A pending deletion has not changed the number of keys, and opening it would write every tombstone.
+    if (from.mark !== undefined) return count(from.mark.source, start, end);
+    const { children, separators, versions: entries } = from;
+    if (children === undefined) {
+      const last = end === undefined ? entries.length : versions.lowerBound(entries, end);
+      return last - (start === undefined ? 0 : versions.lowerBound(entries, start));
+    }
+    const first = start === undefined ? 0 : childIndex(separators, start);
+    const last = end === undefined ? children.length - 1 : childIndex(separators, end);
+    let sum = 0;
+    for (let at = first; at <= last; at++)
+      sum += count(children[at] as Node, at === first ? start : undefined, at === last ? end : undefined);
+    return sum;
+  };
+  return Math.max(0, count(root, range.key, endOf(range)));
 }

@@ -11,12 +11,11 @@
  *
  * The slot of a rate limit has no key yet. The writer therefore refuses a second put of that key, and lets a delete pass.
  */
-import { compareBytes, unreachable } from '../bytes/bytes.js';
+import { unreachable } from '../bytes/bytes.js';
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';
 import { KeyRanges } from '../keyspace/key-ranges.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { LEASE_TTL_SECONDS_MAX } from '../keyspace/leases.js';
-import type { RecordReader } from '../keyspace/record.js';
 import { newestVersion } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { COMPARE_WORK_BYTES } from '../model/options.js';
@@ -162,7 +161,7 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
   if (compare.rangeEnd === undefined) {
     const version = newestVersion(root, record.versions, compare.key);
     if (version === NO_VERSION || isTombstone(version)) return isSatisfiedByNothing(compare);
-    return satisfies(compare.result, compareVersion(compare, version, record));
+    return satisfies(compare.result, compareVersion(compare, version, keyspace));
   }
   let isEmpty = true;
   const cursor = new Cursor(root, record.versions, compare, true);
@@ -170,7 +169,7 @@ function isSatisfied(compare: Compare, keyspace: Keyspace): boolean {
     keyspace.workBytes += COMPARE_WORK_BYTES;
     if (!isTombstone(version)) {
       isEmpty = false;
-      if (!satisfies(compare.result, compareVersion(compare, version, record))) return false;
+      if (!satisfies(compare.result, compareVersion(compare, version, keyspace))) return false;
     }
   }
   return !isEmpty || isSatisfiedByNothing(compare);
@@ -185,7 +184,7 @@ function isSatisfiedByNothing(compare: Compare): boolean {
 }
 
 /** Compares the version's target field with the operand. Returns a negative number, zero or a positive number. */
-function compareVersion(compare: Compare, version: Version, record: RecordReader): number {
+function compareVersion(compare: Compare, version: Version, { record, compareValues }: Keyspace): number {
   // The revision is in the version's row. Leaving the record unread makes a comparison of many keys several times faster.
   if (compare.target !== 'mod') record.read(version);
   switch (compare.target) {
@@ -196,7 +195,7 @@ function compareVersion(compare: Compare, version: Version, record: RecordReader
     case 'mod':
       return record.versions.modRevision(version) - compare.operand;
     case 'value':
-      return compareBytes(record.value(version), compare.operand);
+      return compareValues(record.value(version), compare.operand);
     case 'lease':
       return compareIntegers(record.lease, compare.operand);
     default:

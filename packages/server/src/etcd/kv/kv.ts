@@ -52,11 +52,11 @@ import {
   txnOperation,
 } from '../common/translate.js';
 import { executeWrite, ticketFailure } from '../common/writes.js';
-import { comparedKeys } from './compared-keys.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
 import { PlainPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
+import { scannedKeys } from './txn-work.js';
 
 /** Most compared keys of a read-only transaction that never waits for its turn. */
 const CHEAP_KEYS_MAX = 100;
@@ -180,7 +180,7 @@ export class KvService {
 
   #txn(request: TxnRequest, call: CallContext, reply: Reply<TxnResponse>): void {
     const operation = txnOperation(request, this.#owner.settings.txnOperationsMax);
-    const isCostly = comparedKeys(this.#store, operation) > CHEAP_KEYS_MAX;
+    const isCostly = scannedKeys(this.#owner.door, operation) > CHEAP_KEYS_MAX;
     if (isReadOnly(request)) {
       this.#readTransaction(request, operation, reply, isCostly);
       return;

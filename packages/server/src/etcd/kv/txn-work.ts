@@ -1,30 +1,91 @@
-/** Bounds the keys that the comparisons of one transaction visit. Every member visits them in one turn, and a request needs few bytes for that. */
+/**
+ * Bounds the keys that one transaction visits. A member visits them in one turn, and a request of a few kilobytes may name the same keys
+ * thousands of times.
+ */
 import { GRPC_CODES } from '@quorate/proto';
-import type { ServedStore } from '@quorate/replica';
-import { rangeOf, type TxnOperation } from '@quorate/store';
+import type { ServedDoor } from '@quorate/replica';
+import { ownStoreOf } from '@quorate/replica/member/owner-door';
+import {
+  type Key,
+  type KeyRange,
+  type Operation,
+  type RangeOperation,
+  rangeOf,
+  type TxnOperation,
+} from '@quorate/store';
+import { slotRange } from '@quorate/store/keyspace/slots';
+import { isFewEnough } from '@quorate/store/read/long-response';
+import { hasFilters } from '@quorate/store/read/range-walk';
+import { countEntries } from '@quorate/store/read/read-view';
 import { Refused } from '../common/translate.js';
 
-/** So many keys take about 100 ms. The largest range does not count, so that one comparison works in a store of any size. */
+/** So many keys take about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
 const KEYS_MAX = 1_000_000;
+/** The weights, in plain visits of a key: a deleted key is cheaper, and a slot of a rate limit is parsed and sorted. */
+const ENTRY_WEIGHT = 1 / 8;
+const SLOT_WEIGHT = 4;
+/** Bytes of a compared value that take as long as the visit of its key. */
+const VALUE_BYTES = 256;
+/** All operations of a transaction stay near KEYS_MAX if none reads more keys than this. */
+const SHORT_LIMIT = 64;
 
-function* countsOf(store: ServedStore, { compares, success, failure }: TxnOperation): Generator<number> {
-  for (const { key, rangeEnd } of compares) {
-    const response = rangeEnd === undefined ? undefined : store.range(rangeOf(key, rangeEnd, { countOnly: true }));
-    // A range that the caller may not read fails the transaction before any comparison.
-    if (response?.kind === 'range') yield response.count;
-  }
-  for (const branch of [success, failure])
-    for (const operation of branch) if (operation.kind === 'txn') yield* countsOf(store, operation);
+interface Scan {
+  readonly range: KeyRange;
+  readonly weight: number;
+  /** Whether the scan passes all deleted keys, and not only those near live ones. */
+  readonly isEarlier?: boolean;
 }
 
-/** Returns the number of keys in the ranges that a transaction compares. Throws a Refused if there are too many. */
-export function comparedKeys(store: ServedStore, txn: TxnOperation): number {
+function* operationsOf(txn: TxnOperation): Generator<Operation> {
+  yield txn;
+  for (const operation of [...txn.success, ...txn.failure]) {
+    if (operation.kind === 'txn') yield* operationsOf(operation);
+    else yield operation;
+  }
+}
+
+/** The latest state counts a range without a scan, and a limit ends one early. */
+function isScanned(range: RangeOperation): boolean {
+  if (range.rangeEnd === undefined) return false;
+  if (range.revision > 0) return true;
+  const isPlain = !hasFilters(range) && range.sortTarget === 'key' && range.sortOrder !== 'descending';
+  return !range.countOnly && !(isPlain && range.limit > 0 && range.limit <= SHORT_LIMIT);
+}
+
+function* scansOf(txn: TxnOperation): Generator<Scan> {
+  const readsAtOnce = !isFewEnough(txn);
+  const limits: Key[] = [];
+  for (const operation of operationsOf(txn)) {
+    if (operation.kind === 'put' && operation.update?.slots !== undefined) limits.push(operation.key);
+    if (operation.kind === 'range' && readsAtOnce && isScanned(operation))
+      yield { range: operation, weight: 1, isEarlier: operation.revision > 0 };
+    for (const compare of operation.kind === 'txn' ? operation.compares : []) {
+      const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES : 1;
+      if (compare.rangeEnd !== undefined) yield { range: compare, weight };
+    }
+  }
+  // Limits that do not lie within each other visit no key twice.
+  let outer: Key | undefined;
+  for (const prefix of limits.toSorted()) {
+    if (outer !== undefined && prefix.startsWith(outer)) yield { range: slotRange(prefix), weight: SLOT_WEIGHT };
+    else outer = prefix;
+  }
+}
+
+/** Returns the work of a transaction's scans, in keys. Throws a Refused if that is too much. */
+export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
   let [total, largest] = [0, 0];
-  for (const count of countsOf(store, txn)) {
-    total += count;
-    largest = Math.max(largest, count);
+  for (const { range, weight, isEarlier = false } of scansOf(txn)) {
+    const counted = door.store().range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
+    // A range that the caller may not read fails the transaction before any scan.
+    if (counted.kind !== 'range') continue;
+    const { tree, versions } = ownStoreOf(door).keyspace;
+    const entries = countEntries(tree.root, versions, range, !isEarlier);
+    const work = isEarlier ? entries : weight * counted.count + ENTRY_WEIGHT * (entries - counted.count);
+    total += work;
+    largest = Math.max(largest, work);
     if (total - largest > KEYS_MAX) {
-      const message = `etcdserver: the comparisons cover too many keys; allowed: ${KEYS_MAX} beside the largest range`;
+      const message = `etcdserver: the transaction's ranges cover too many keys; allowed: ${KEYS_MAX} beside the largest range`;
       throw new Refused({ code: GRPC_CODES.INVALID_ARGUMENT, message });
     }
   }

@@ -114,7 +114,7 @@ test('a response that grows with the store is not built before there is room', a
 const compare = (count: number) =>
   times(count, { key: bytes('a/'), rangeEnd: bytes('a0'), result: 'GREATER' as const });
 
-test('the comparisons of a transaction cover a bounded number of keys', async (t) => {
+test('the ranges of a transaction cover a bounded number of keys', async (t) => {
   const server = await runEtcd(t);
   for (let batch = 0; batch < 80; batch++) {
     const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a/${batch}/${at}`) } }));
@@ -123,4 +123,40 @@ test('the comparisons of a transaction cover a bounded number of keys', async (t
   assert.equal((await call(server, KV.Txn, { compare: compare(100) })).succeeded, true);
   const inner = { requestTxn: { compare: compare(64) } };
   await assert.rejects(call(server, KV.Txn, { success: [inner, inner] }), /cover too many keys; allowed: 1000000/);
+  const refuses = (request: object) => assert.rejects(call(server, KV.Txn, request), /cover too many keys/);
+  const range = { key: bytes('a/'), rangeEnd: bytes('a0') };
+  await refuses({ compare: times(100, { ...range, target: 'VALUE', value: new Uint8Array(1_000) }) });
+  const nested = (requestRange: object) => ({
+    success: times(20, { requestTxn: { success: times(60, { requestRange }) } }),
+  });
+  await refuses(nested({ ...range, limit: 1, minModRevision: 10 ** 9 }));
+  await call(server, KV.Txn, nested({ ...range, countOnly: true }));
+  // Comparisons also pass the deleted keys that lie among live ones.
+  for (let batch = 0; batch < 80; batch++) {
+    const success = Array.from({ length: 98 }, (_, at) => ({
+      requestDeleteRange: { key: bytes(`a/${batch}/${at + 2}`) },
+    }));
+    await call(server, KV.Txn, { success });
+  }
+  await refuses({ success: times(50, inner) });
+});
+
+test('rate limits that lie within each other count as ranges of a transaction', async (t) => {
+  const server = await runEtcd(t);
+  const prefix = `a/${'1'.repeat(100)}`;
+  for (let batch = 0; batch < 30; batch++) {
+    const success = Array.from({ length: 100 }, (_, at) => ({
+      requestPut: { key: bytes(`${prefix}${100 * batch + at}`) },
+    }));
+    await call(server, KV.Txn, { success });
+  }
+  const success = Array.from({ length: 100 }, (_, at) => ({
+    requestPut: {
+      key: bytes(prefix.slice(0, 2 + at)),
+      value: bytes('5'),
+      change: 'TAKE_SLOT' as const,
+      ttlMs: 60_000,
+    },
+  }));
+  await assert.rejects(call(server, KV.Txn, { success }), /cover too many keys/);
 });
