@@ -118,6 +118,13 @@ export function requireSuccession(parent: Timeline, child: Timeline, choices: re
   }
 }
 
+/** Returns the index that the parent has reached by its child's record. The index of an unchosen child may be one of its own entries. */
+export function reachedByRecord(parent: Timeline, { id, record }: Timeline): number {
+  if (record?.parent?.timeline !== parent.id) return 0;
+  const { index, lastIndex } = record.parent;
+  return lastIndex > index || !parent.notes.unchosen.includes(id) ? lastIndex : 0;
+}
+
 /** Throws if an ancestor has later writes than a time that falls to the timeline. Both clusters ran then, or a clock was wrong. */
 export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: number): void {
   const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);

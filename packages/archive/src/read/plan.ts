@@ -13,6 +13,7 @@ import {
   hasData,
   leftEntries,
   noFullError,
+  reachedByRecord,
   requireSoleClaim,
   requireSuccession,
 } from './lineage.js';
@@ -194,10 +195,10 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[], 
   if (isForked) return [...proofs, ...noted, listing];
   if (timeline.rehearsal !== undefined) proofs.push({ index: timeline.rehearsal.index, source: 'the last rehearsal' });
   proofs.push(...noted);
-  for (const { id, record, earliest } of catalog.timelines) {
+  for (const child of catalog.timelines) {
+    const index = reachedByRecord(timeline, child);
     // Only a full vouches for a record.
-    if (earliest !== undefined && record?.parent?.timeline === timeline.id)
-      proofs.push({ index: record.parent.lastIndex, source: `the record of timeline ${id}` });
+    if (child.earliest !== undefined && index > 0) proofs.push({ index, source: `the record of timeline ${child.id}` });
   }
   return [...proofs, listing];
 }

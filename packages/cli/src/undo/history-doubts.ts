@@ -4,6 +4,7 @@
  */
 import { type Archive, type Catalog, openArchive, readCatalog, type TimelineRecord } from '@quorate/archive';
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
+import { REVISION_GAP } from '@quorate/replica/rebuild/revision-gap';
 import { backupOptions } from '@quorate/server/config/backup-settings';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -54,9 +55,9 @@ export async function requireSoundClock(
 export async function isReused(context: Context, flags: BucketFlags, revision: number): Promise<boolean> {
   const { forces = [] } = (await statusOf(context).catch(() => undefined)) ?? {};
   const { losses = [] } = await evidenceOf(context, flags);
-  const loss = losses.find(({ timeMs, highestRevision }) => {
+  const loss = losses.find(({ timeMs, reusedMax }) => {
     const force = forces.findLast((one) => one.timeMs <= timeMs);
-    return (force?.revision ?? 0) < revision && revision <= highestRevision;
+    return (force?.revision ?? 0) < revision && revision <= reusedMax;
   });
   const force = forces.findLast((one) => one.revision < revision && Date.now() - one.timeMs < REMINDER_MS);
   const sinceMs = (loss ?? force)?.timeMs;
@@ -72,8 +73,8 @@ export async function isReused(context: Context, flags: BucketFlags, revision: n
 /** A place where the cluster has left entries behind in an earlier timeline. */
 interface Loss {
   readonly timeMs: number;
-  /** The highest revision of that timeline. */
-  readonly highestRevision: number;
+  /** The highest revision that both timelines may have. */
+  readonly reusedMax: number;
 }
 
 interface Evidence {
@@ -88,11 +89,14 @@ async function lossesOf(archive: Archive, own: TimelineRecord | undefined, signa
   let catalog: Catalog | undefined;
   for (let record = own; record?.parent !== undefined && !seen.has(record.id); ) {
     const { timeline, index, lastIndex } = record.parent;
-    if (index < lastIndex) {
+    // The index of a copy of the disks may lie after writes of its own, so only the note shows its loss.
+    if (index < lastIndex || (await readNotes(archive, timeline, signal)).unchosen.includes(record.id)) {
       // A loss counts even if the catalog is too slow to give its extent.
       catalog ??= await readCatalog(archive, signal, {}).catch(() => undefined);
       const highestRevision = catalog?.timelines.find(({ id }) => id === timeline)?.highestRevision;
-      losses.push({ timeMs: record.timeMs, highestRevision: highestRevision ?? record.revision });
+      const highest = highestRevision ?? record.revision;
+      // A restore raises the revision far beyond those of its parent.
+      losses.push({ timeMs: record.timeMs, reusedMax: record.revision - highest > REVISION_GAP / 2 ? 0 : highest });
     }
     seen.add(record.id);
     record = await archive.readTimeline(timeline, signal).catch((error: unknown) => {

@@ -141,15 +141,17 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       presentRevision,
     };
   };
+  const { isReused, requireSoundClock } = await import('./history-doubts.js');
+  const flags = { envFile: options.envFile };
+  const isAmbiguous = async (): Promise<boolean> =>
+    options.revision !== undefined && isReused(context, flags, options.revision);
   let revision: number | undefined;
   let shortfall: string;
   try {
     revision = (await revisionOf(context, options)) as number;
-    const { isReused, requireSoundClock } = await import('./history-doubts.js');
-    const flags = { envFile: options.envFile };
     if (options.at !== undefined) await requireSoundClock(context, flags, wholeSecond(options.at), revision);
     const comparison = await against('history', revision, store.kv.scan({ prefix, revision }));
-    return { ...comparison, isInDoubt: options.at === undefined && (await isReused(context, flags, revision)) };
+    return { ...comparison, isInDoubt: await isAmbiguous() };
   } catch (error) {
     if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
     else if (error instanceof StoreError && error.code === 'compacted')
@@ -161,11 +163,14 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
     revision === undefined
       ? ({ kind: 'time', timeMs: wholeSecond(options.at ?? 0) } as const)
       : ({ kind: 'revision', revision } as const);
-  const past = await readBackup(context, { flags: { envFile: options.envFile }, target, prefix, shortfall }, progress);
+  const past = await readBackup(context, { flags, target, prefix, shortfall }, progress);
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
-  return { ...(await against('backup', past.revision, past.keys, byTime)), isInDoubt: past.isInDoubt };
+  return {
+    ...(await against('backup', past.revision, past.keys, byTime)),
+    isInDoubt: (await isAmbiguous()) || past.isInDoubt,
+  };
 }
 
 async function show(

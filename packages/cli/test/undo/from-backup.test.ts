@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { Archive } from '@quorate/archive';
+import { Archive, noteUnchosen, openArchive } from '@quorate/archive';
 import { open } from '@quorate/replica';
 import { systemCalendar } from '@quorate/replica/adapters/system/system';
 import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
@@ -101,19 +101,31 @@ test("an undo reads the cluster's own backup once the history is compacted, and 
   assert.deepEqual(whole.out.match(/^. \S+/gm), ['- a/\\xff', '- b']);
 });
 
-test('an undo takes no time from the history if the cluster has lost writes since', async (t) => {
-  const { address, backup, cluster } = await backedUp(t);
-  await quorate(['put', 'a/1', 'old', '-e', address], {});
-  const at = new Date(await nextSecond()).toISOString();
-  const id = cluster.status().backup?.timeline ?? '';
-  const parent = { timeline: '1'.repeat(16), index: 1, lastIndex: 2 };
-  const forced = { id, clusterId: 1, parent, timeMs: Date.now() + 1_000, revision: 1 };
-  t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
-  const { err } = await quorate(['undo', '--prefix', 'a/', '--at', at, '--dry-run', '-e', address], backup);
-  assert.match(err, /^the history lacks writes from before .* forced or rolled back; reading the backup/m);
-  const byRevision = await quorate(['undo', '--prefix', 'a/', '--revision', '1', '--yes', '-e', address], backup);
-  assert.match(byRevision.err, /revision 1 may have named another state.*\n.*nothing was changed/);
-});
+for (const lastIndex of [2, 1]) {
+  const evidence = lastIndex === 2 ? 'its record' : 'a note';
+  test(`an undo doubts the times and revisions of a cluster that has lost writes by ${evidence}`, async (t) => {
+    const { address, backup, cluster } = await backedUp(t);
+    const run = (...argv: readonly string[]): Promise<Ran> => quorate([...argv, '-e', address], backup);
+    await run('put', 'a/1', 'old');
+    const at = new Date(await nextSecond()).toISOString();
+    await run('put', 'a/1', 'good');
+    const { backup: status, clusterId, appliedIndex } = cluster.status();
+    await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
+    const id = status?.timeline ?? '';
+    const parent = { timeline: '1'.repeat(16), index: 1, lastIndex };
+    if (lastIndex === 1) await noteUnchosen(await openArchive({ url: backup.QUORATE_BACKUP_URL }), parent.timeline, id);
+    const forced = { id, clusterId, parent, timeMs: Date.now() + 1_000, revision: 2 };
+    t.mock.method(Archive.prototype, 'readTimeline', async () => forced);
+    const { err } = await run('undo', '--prefix', 'a/', '--at', at, '--dry-run');
+    assert.match(err, /^the history lacks writes from before .* forced or rolled back; reading the backup/m);
+    for (const source of ['history', 'backup']) {
+      const byRevision = await run('undo', '--prefix', 'a/', '--revision', '2', '--yes');
+      assert.match(byRevision.out, new RegExp(`read from the ${source}`));
+      assert.match(byRevision.err, /revision 2 may have named another state.*\n.*nothing was changed/);
+      await run('compact');
+    }
+  });
+}
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
   const { address, backup, cluster } = await backedUp(t);

@@ -19,6 +19,7 @@ import {
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
+import { reachedByRecord } from '@quorate/archive/read/lineage';
 import { Blame } from './blame.js';
 import { parsing } from './read-full.js';
 import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
@@ -66,9 +67,10 @@ async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOpt
 async function verifyAncestor(
   archive: Archive,
   catalog: Catalog,
-  { id, record, fulls, lastIndex }: Timeline,
+  timeline: Timeline,
   options: VerifyOptions,
 ): Promise<{ readonly isVerified: boolean; readonly warnings: readonly string[] }> {
+  const { id, record, fulls, lastIndex } = timeline;
   const earlier = `the earlier timeline ${id}`;
   if (!fulls.some(isFinished))
     return { isVerified: false, warnings: [`${earlier} has no full, so none of its moments can be restored`] };
@@ -76,7 +78,7 @@ async function verifyAncestor(
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
   );
-  const end = Math.max(0, ...forced.map((one) => one.record?.parent?.lastIndex ?? 0));
+  const end = Math.max(0, ...forced.map((one) => reachedByRecord(timeline, one)));
   const unsent =
     end > lastIndex
       ? [`${earlier} lacks its last entries, ${lastIndex + 1} to ${end}, so their revisions cannot be restored`]

@@ -69,8 +69,8 @@ function postdates({ replica, calendar }: LeaderContext, full: FullRecord): bool
 type Parent = NonNullable<TimelineRecord['parent']>;
 
 /**
- * Moves a forced cluster's branch back to its last commit, unless its later entries are those of the parent. A deposed leader may have a
- * longer log than the bucket, and none of the last acknowledged writes.
+ * Takes a forced member's uncommitted entries out of its branch, unless the bucket has the same ones. A deposed leader may have a longer log
+ * than the bucket, and the old cluster may have other writes at those indexes, now or later.
  */
 export async function withoutOwnTail(context: LeaderContext, parent: Parent): Promise<Parent> {
   const { archive, attempts, replica } = context;
@@ -79,13 +79,14 @@ export async function withoutOwnTail(context: LeaderContext, parent: Parent): Pr
   const log = await attempts.repeated((signal) => newestLog(archive, parent.timeline, force.commitIndex, signal));
   const full = (await attempts.repeated((signal) => listFulls(archive, parent.timeline, signal))).findLast(isFinished);
   const last = Math.max(log?.last ?? 0, full?.index ?? 0);
-  if (last <= force.commitIndex) return parent;
+  if (last <= force.commitIndex && parent.lastIndex <= parent.index)
+    return { ...parent, index: force.commitIndex, lastIndex: force.commitIndex };
   const file = log?.last === last ? await readOrFault(context, log) : undefined;
   const term =
     file === undefined ? full?.record?.term : file instanceof ArchiveError ? undefined : file.entries.at(-1)?.term;
   // The last term proves as much as the entry's own, because a leader's entries follow one log.
   const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
-  if (isShared) return parent;
-  // The parent may have grown since the branch, which only the noted end shows.
-  return { ...parent, index: force.commitIndex, lastIndex: Math.min(last, parent.lastIndex) };
+  // An end that was noted at the branch prevails, because the parent may have grown or lost files since.
+  const lastIndex = parent.lastIndex > parent.index ? parent.lastIndex : Math.min(last, parent.index);
+  return { ...parent, index: isShared ? Math.max(last, force.commitIndex) : force.commitIndex, lastIndex };
 }

@@ -99,6 +99,27 @@ for (const isDeposed of [true, false]) {
   });
 }
 
+test("a forced member's uncommitted entries do not hide what the old cluster writes later", async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const { leader: survivor, cluster, archive } = backed;
+  const { timeline: parent } = backed.status();
+  const others = cluster.followers;
+  for (const member of others) member.kill();
+  for (let count = 0; count < 30; count++) survivor.execute(putOf(`tail/${count}`, Buffer.alloc(0)));
+  await backed.run(100);
+  force(backed, survivor);
+  await backed.write(1, 1_500);
+  await backed.uploaded();
+  survivor.kill();
+  for (const member of others) member.start();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  await assert.rejects(rebuild(archive, { kind: 'latest' }), /has grown since/);
+  await backed.assertRestores({ timeline: parent });
+});
+
 test('a cluster that finds a second writer in its timeline leaves it', async () => {
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
   await backed.write(2, 1_000);
