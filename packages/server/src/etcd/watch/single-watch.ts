@@ -31,6 +31,9 @@ const GATHERED_REVISIONS_MAX = 1000;
  * gRPC clients refuse messages above 4 MiB by default.
  */
 const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
+/** Maximum number of events that all watches of the process gather, since no budget counts them. Further events are sent at once. */
+const GATHERED_EVENTS_MAX = 20_000;
+let gatheredEvents = 0;
 
 /** Shared writer that #head() uses to encode the leading fields of each response. */
 const writer = new Writer();
@@ -57,6 +60,7 @@ export interface WatchOwner {
 /** Unsent events, buffered while the watch catches up. */
 interface Gathered {
   readonly batches: (readonly WatchEvent[])[];
+  events: number;
   revisions: number;
   bytes: number;
   /** Highest revision whose events are all in `batches`. */
@@ -183,10 +187,14 @@ export class SingleWatch implements WatchSink {
       this.#judgedBy = auth;
       return true;
     }
-    this.#gathered = undefined;
-    this.watcher.close();
+    this.close();
     this.#owner.denied(this.id, loss);
     return false;
+  }
+
+  close(): void {
+    this.#takeGathered();
+    this.watcher.close();
   }
 
   #gather(events: readonly WatchEvent[], revision: number): void {
@@ -201,13 +209,22 @@ export class SingleWatch implements WatchSink {
       // client miss events if it resumes from that revision.
       this.#sendGathered(before.through);
     }
-    this.#gathered ??= { batches: [], revisions: 0, bytes: 0, through: 0 };
+    this.#gathered ??= { batches: [], events: 0, revisions: 0, bytes: 0, through: 0 };
     const gathered = this.#gathered;
     gathered.batches.push(events);
+    gathered.events += events.length;
+    gatheredEvents += events.length;
     gathered.revisions += revisions;
     gathered.bytes += bytes;
     gathered.through = revision;
-    if (!this.watcher.isBehind) this.#sendGathered(revision);
+    if (!this.watcher.isBehind || gatheredEvents > GATHERED_EVENTS_MAX) this.#sendGathered(revision);
+  }
+
+  #takeGathered(): Gathered | undefined {
+    const gathered = this.#gathered;
+    this.#gathered = undefined;
+    gatheredEvents -= gathered?.events ?? 0;
+    return gathered;
   }
 
   #sendPrepared(events: readonly WatchEvent[], revision: number): void {
@@ -223,9 +240,8 @@ export class SingleWatch implements WatchSink {
   }
 
   #sendGathered(revision: number = this.watcher.revision): void {
-    const gathered = this.#gathered;
+    const gathered = this.#takeGathered();
     if (gathered === undefined) return;
-    this.#gathered = undefined;
     const { batches } = gathered;
     try {
       this.#send(batches.flat(), encodedBatches(batches, this.#detail), revision);

@@ -84,7 +84,7 @@ export class WatchStream implements WatchOwner {
     this.#isClosed = true;
     clearTimeout(this.#progressTimer);
     clearImmediate(this.#resuming);
-    for (const { watcher } of this.#watches.values()) watcher.close();
+    for (const watch of this.#watches.values()) watch.close();
     for (const claim of this.#claims.values()) claim.release();
     this.#claims.clear();
     this.#releaseEnded();
@@ -177,7 +177,7 @@ export class WatchStream implements WatchOwner {
     const watch = this.#watches.get(id);
     if (watch === undefined && !this.#ended.delete(id)) return;
     if (watch === undefined) this.#chargeEnded();
-    watch?.watcher.close();
+    watch?.close();
     this.#forget(id);
     this.#send({ watchId: id, canceled: true, cancelReason });
   }

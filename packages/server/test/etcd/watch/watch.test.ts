@@ -544,6 +544,22 @@ test('a watch that catches up gets up to 1,000 revisions at once, with the prese
   watching.stream.cancel();
 });
 
+test('watches that catch up gather a bounded number of events, and a cancelled one gives its share back', async (t) => {
+  const server = await runEtcd(t);
+  const success = Array.from({ length: 100 }, (_, at) => ({ requestPut: { key: bytes(`a${at}`) } }));
+  await Promise.all(Array.from({ length: 250 }, () => call(server, SERVICES['etcdserverpb.KV'].Txn, { success })));
+  const watching = new Watching(server);
+  const all = { key: bytes('a'), rangeEnd: bytes('b'), startRevision: 1 };
+  watching.create({ ...all, watchId: 1 });
+  watching.send({ cancelRequest: { watchId: 1 } });
+  while (!(await watching.next()).canceled);
+  watching.create(all);
+  await watching.next();
+  const sizes = [(await watching.next()).events.length, (await watching.next()).events.length];
+  assert.deepEqual(sizes, [21_000, 4_000]);
+  watching.stream.cancel();
+});
+
 test('ids of watches are exact, whatever they are', async (t) => {
   const server = await runEtcd(t);
   const ids = [2n ** 53n + 1n, 2n ** 63n - 1n, -5n, 2n ** 53n - 1n];
