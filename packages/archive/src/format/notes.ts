@@ -37,7 +37,7 @@ export function isEvidence({ fromMs }: ClockNote, timelineStartMs: number): bool
 export interface Notes {
   /** In the order of their indexes. */
   readonly ends: readonly EndNote[];
-  /** Children that began because their cluster had found entries here that it lacked. No operator has chosen them. */
+  /** Children that began because their cluster had found entries here that it lacked. No operator has chosen them. Such a child lists itself too. */
   readonly unchosen: readonly string[];
   /** For each proposed child, this timeline's last index in the bucket at that time. */
   readonly branches: ReadonlyMap<string, number>;

@@ -26,6 +26,8 @@ export interface BackupRequest {
 }
 
 export interface PastState {
+  /** The date of the state's last write. */
+  readonly timeMs: number;
   readonly revision: number;
   readonly keys: Keys;
   readonly isEarlierTimeline: boolean;
@@ -90,6 +92,7 @@ export async function readBackup(
   }
   if (target.kind === 'time') io.err(`at ${momentOf(target.timeMs)}: revision ${moment.revision}\n`);
   return {
+    timeMs: moment.timeMs,
     revision: moment.revision,
     keys: keysOf(state.store, prefix),
     isEarlierTimeline: read !== timeline,
@@ -97,7 +100,7 @@ export async function readBackup(
   };
 }
 
-const UNCOMPARED =
+export const UNCOMPARED =
   "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
 
 /**

@@ -141,17 +141,17 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       presentRevision,
     };
   };
-  const { isReused, requireSoundClock } = await import('./history-doubts.js');
+  const { doubtRevision, doubtRivals, doubtTime } = await import('./history-doubts.js');
   const flags = { envFile: options.envFile };
-  const isAmbiguous = async (): Promise<boolean> =>
-    options.revision !== undefined && isReused(context, flags, options.revision);
+  const evidence = await (await import('./evidence.js')).evidenceOf(context, flags);
+  const timeMs = options.at === undefined ? undefined : wholeSecond(options.at);
+  let isInDoubt = options.revision !== undefined && doubtRevision(context, evidence, options.revision);
   let revision: number | undefined;
   let shortfall: string;
   try {
     revision = (await revisionOf(context, options)) as number;
-    if (options.at !== undefined) await requireSoundClock(context, flags, wholeSecond(options.at), revision);
-    const comparison = await against('history', revision, store.kv.scan({ prefix, revision }));
-    return { ...comparison, isInDoubt: await isAmbiguous() };
+    if (timeMs !== undefined) isInDoubt = await doubtTime(context, evidence, timeMs, revision);
+    return { ...(await against('history', revision, store.kv.scan({ prefix, revision }))), isInDoubt };
   } catch (error) {
     if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
     else if (error instanceof StoreError && error.code === 'compacted')
@@ -161,15 +161,17 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
   const { readBackup } = await import('./from-backup.js');
   const target =
     revision === undefined
-      ? ({ kind: 'time', timeMs: wholeSecond(options.at ?? 0) } as const)
+      ? ({ kind: 'time', timeMs: timeMs ?? 0 } as const)
       : ({ kind: 'revision', revision } as const);
   const past = await readBackup(context, { flags, target, prefix, shortfall }, progress);
+  if (timeMs !== undefined)
+    isInDoubt ||= await doubtRivals(context, evidence, timeMs, (sinceMs) => past.timeMs < sinceMs);
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;
   return {
     ...(await against('backup', past.revision, past.keys, byTime)),
-    isInDoubt: (await isAmbiguous()) || past.isInDoubt,
+    isInDoubt: isInDoubt || past.isInDoubt,
   };
 }
 

@@ -121,11 +121,39 @@ for (const lastIndex of [2, 1]) {
     for (const source of ['history', 'backup']) {
       const byRevision = await run('undo', '--prefix', 'a/', '--revision', '2', '--yes');
       assert.match(byRevision.out, new RegExp(`read from the ${source}`));
-      assert.match(byRevision.err, /revision 2 may have named another state.*\n.*nothing was changed/);
+      assert.match(byRevision.err, /revision 2 may have named another state.*nothing was changed/s);
       await run('compact');
     }
   });
 }
+
+test('an undo doubts a history that the backup does not confirm', async (t) => {
+  const { address, backup, cluster } = await backedUp(t);
+  await quorate(['put', 'a/1', 'old', '-e', address], {});
+  const atMs = await nextSecond();
+  await quorate(['put', 'a/1', 'good', '-e', address], {});
+  const undo = async (env: Record<string, string>): Promise<string> =>
+    (await quorate(['undo', '--prefix', 'a/', '--at', new Date(atMs).toISOString(), '--yes', '-e', address], env)).err;
+  const bare = new URL('../bare', `${backup.QUORATE_BACKUP_URL}/`);
+  mkdirSync(bare);
+  assert.match(await undo({ QUORATE_BACKUP_URL: bare.href }), /lacks timeline.*nothing was changed/s);
+  const status = cluster.status().backup;
+  const failing = t.mock.method(ContinuousBackup.prototype, 'status', () => ({
+    ...status,
+    state: 'failing',
+    uploadedIndex: 0,
+  }));
+  assert.match(await undo(backup), /has not yet compared .*\n.*nothing was changed/);
+  failing.mock.restore();
+  const parent = { timeline: status?.timeline ?? '', index: 1, lastIndex: 1 };
+  const child = { id: '2'.repeat(16), clusterId: 1, parent, timeMs: atMs, revision: 1 };
+  await (await openArchive({ url: backup.QUORATE_BACKUP_URL })).ensureTimeline(child);
+  assert.match(await undo(backup), /timeline 2{16} has another state for that time.*\n.*nothing was changed/);
+  await quorate(['compact', '-e', address], {});
+  const { appliedIndex } = cluster.status();
+  await waitUntil(() => (cluster.status().backup?.uploadedIndex ?? 0) >= appliedIndex);
+  assert.match(await undo(backup), /reading the backup.*has another state for that time.*nothing was changed/s);
+});
 
 test('an undo takes no time from a backup that a wrong clock has dated', async (t) => {
   const { address, backup, cluster } = await backedUp(t);

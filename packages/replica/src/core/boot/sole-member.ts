@@ -56,7 +56,7 @@ export function planSoleMember(initial: InitialState, self: MemberId, start: Sol
   if (!configMembers(config).includes(self)) return { kind: 'stranger' };
   const { clusterVersion, revision, timeMs } = start;
   const lastTerm = (initial.entries.at(-1) ?? initial.compacted).term;
-  const forcing = { timeMs, commitIndex: initial.applied.index, revision, lastTerm };
+  const forcing = { timeMs, clusterVersion, commitIndex: initial.applied.index, revision, lastTerm };
   const changes = changesToSole(config, self, removalContext({ barred: true, severed: true, forcing }, clusterVersion));
   if (changes.length === 0) return { kind: 'done' };
   const { term, vote } = initial.hardState;

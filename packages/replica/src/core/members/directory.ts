@@ -19,7 +19,7 @@ import {
   shaped,
 } from '../common/json-shape.js';
 import { type CheckRecord, withinConfig } from './check-record.js';
-import { type Force, type Forcing, isForcing, withForce } from './forces.js';
+import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
 import { type Branch, isTimeline, type Timeline } from './timeline.js';
@@ -118,7 +118,7 @@ interface DirectoryRecord {
   /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
   readonly severed?: true;
   /** Omitted when empty. */
-  readonly forces?: readonly Force[];
+  readonly forces?: readonly Force[] | undefined;
   /** The removed members that may not rejoin by themselves. Omitted when empty. */
   readonly barred?: readonly MemberId[];
   /** Omitted when empty. */
@@ -375,7 +375,7 @@ export class Directory {
       removed,
       check: this.#check,
       ...(this.#isSevered ? { severed: true } : {}),
-      ...(this.#forces.length > 0 ? { forces: this.#forces } : {}),
+      forces: storedForces(this.#forces),
       ...(barred.length > 0 ? { barred } : {}),
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,

@@ -1,14 +1,14 @@
 /**
  * What a cluster remembers of `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
  * its history from the last commit until the force may not be the one that clients saw.
- *
- * Release 0.6.0 ignores these records, so they are no part of the state's hash.
  */
+import { SEVENTH_VERSION } from '@quorate/store';
 import { hasShape, isInteger, type Shape } from '../common/json-shape.js';
 
 /** The forced member's knowledge at its start. */
 export interface Forcing {
   readonly timeMs: number;
+  readonly clusterVersion: number;
   /** The last index that it knew to be committed, and the revision there. */
   readonly commitIndex: number;
   readonly revision: number;
@@ -22,7 +22,13 @@ export interface Force extends Forcing {
 }
 
 const FORCES_MAX = 16;
-const FORCING: Shape<Forcing> = { timeMs: isInteger, commitIndex: isInteger, revision: isInteger, lastTerm: isInteger };
+const FORCING: Shape<Forcing> = {
+  timeMs: isInteger,
+  clusterVersion: isInteger,
+  commitIndex: isInteger,
+  revision: isInteger,
+  lastTerm: isInteger,
+};
 
 export function isForcing(value: unknown): boolean {
   return hasShape(value, FORCING);
@@ -32,4 +38,10 @@ export function isForcing(value: unknown): boolean {
 export function withForce(forces: readonly Force[], forcing: Forcing, index: number): readonly Force[] {
   if (forces.at(-1)?.commitIndex === forcing.commitIndex) return forces;
   return [...forces, { ...forcing, index: index - 1 }].slice(-FORCES_MAX);
+}
+
+/** Returns the forces that snapshots hold. All members must write the same bytes, so an earlier force lasts only while its entry is replayed. */
+export function storedForces(forces: readonly Force[]): readonly Force[] | undefined {
+  const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SEVENTH_VERSION);
+  return stored.length === 0 ? undefined : stored;
 }

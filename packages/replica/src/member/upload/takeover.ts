@@ -7,6 +7,7 @@ import {
   type LogRef,
   listFulls,
   noteBranch,
+  noteUnchosen,
   noteUnproven,
   readNotes,
   type TimelineRecord,
@@ -61,6 +62,9 @@ export async function claimTimeline(context: LeaderContext, hasHadUploads: boole
   const notes = branch && (await attempts.repeated((signal) => readNotes(archive, branch.id, signal)));
   const drafted = recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
   const record = copy ?? { ...drafted, parent: drafted.parent && (await withoutOwnTail(context, drafted.parent)) };
+  // The timeline gets its own copy of the note, which must outlast a pruned parent.
+  if (notes?.unchosen.includes(timeline.id) === true)
+    await attempts.repeated((signal) => noteUnchosen(archive, timeline.id, timeline.id, signal));
   const isMissed =
     stored === undefined && copy === undefined && (hasHadUploads || timeline.id === context.start.timeline);
   if (isMissed) context.start.missedMs ??= Math.floor(context.calendar.dateMs());

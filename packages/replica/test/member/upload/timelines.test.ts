@@ -11,8 +11,9 @@ import {
   readCatalog,
   readTimelines,
 } from '@quorate/archive';
+import { EMPTY_CONFIG } from '@quorate/raft';
 import { putOf } from '@quorate/store';
-import { Directory } from '../../../src/core/members/directory.js';
+import { Directory, removalContext } from '../../../src/core/members/directory.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../../src/rebuild/revision-gap.js';
 import { verify } from '../../../src/rebuild/verify.js';
@@ -134,6 +135,25 @@ test('a cluster that finds a second writer in its timeline leaves it', async () 
   await backed.assertRestores({ timeline: backed.status().timeline });
   await assert.rejects(backed.assertRestores(), { kind: 'ambiguous' });
   assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+  await deleteTimeline(archive, timeline);
+  assert.equal(backed.names('/_notes/left-').length, 1);
+});
+
+test('a force below cluster version 7 leaves the bytes of the state as release 0.6.0 has them', () => {
+  const forcesAfter = (clusterVersion: number): number[] => {
+    const directory = Directory.of([]);
+    const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
+    const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
+    directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
+    return [directory, Directory.decode(directory.encode())].map(({ forces }) => forces.length);
+  };
+  assert.deepEqual(
+    [forcesAfter(6), forcesAfter(7)],
+    [
+      [1, 0],
+      [1, 1],
+    ],
+  );
 });
 
 test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
