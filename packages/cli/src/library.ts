@@ -3,6 +3,8 @@
  *
  * Most programs only call `open()`, so every asynchronous function of the server and the command line loads its code at the first call.
  */
+import type { Config, RunningServer, ServerModules } from '@quorate/server';
+import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import type { CliIo } from './common/io.js';
 import type { ServeModules } from './serve/serve.js';
 
@@ -13,13 +15,27 @@ export { open } from './sharing/open.js';
 export type { SharedOptions, SharedStore } from './sharing/types.js';
 
 /**
- * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` loads the functions that a server
- * command needs to open a member.
+ * Runs a server in this process: `await startServer(config)`. Resolves when the member is open, which may be before `member.ready()` does.
+ *
+ * Each of the `modules` has a default. The log then goes to standard error, with the level and the format of `config`.
+ */
+export async function startServer(
+  config: Config,
+  modules?: Partial<ServerModules>,
+  etcdOptions?: EtcdOptions,
+): Promise<RunningServer> {
+  return await (await import('./serve/start-server.js')).startWithDefaults(config, modules, etcdOptions);
+}
+
+/**
+ * Runs one command line and resolves with the exit code. `argv` excludes the program's name. `loadServe` replaces the functions with
+ * which a server command opens its member.
  */
 export async function runCli(
   argv: readonly string[],
   io: CliIo,
-  loadServe: () => Promise<ServeModules>,
+  loadServe?: () => Promise<ServeModules>,
 ): Promise<number> {
-  return await (await import('./program.js')).runCli(argv, io, loadServe);
+  const load = loadServe ?? (async () => (await import('./serve/start-server.js')).MEMBER_MODULES);
+  return await (await import('./program.js')).runCli(argv, io, load);
 }

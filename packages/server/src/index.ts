@@ -10,4 +10,3 @@ export { settings } from './config/settings.js';
 export type { Log, LogOptions } from './run/log.js';
 export { createLog } from './run/log.js';
 export type { OpenMember, OpenMemberOptions, OpenStandalone, RunningServer, ServerModules } from './run/serve.js';
-export { startServer } from './run/start-on-demand.js';

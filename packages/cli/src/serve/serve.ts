@@ -9,7 +9,7 @@ import type { Config, SettingKey } from '@quorate/server/config/settings';
 import { LiveSettings } from '@quorate/server/live/live-settings';
 import { removeAbsentMembers } from '@quorate/server/run/absent-members';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import { createLog, type Log } from '@quorate/server/run/log';
+import { type Log, serverLog } from '@quorate/server/run/log';
 import { watchOver } from '@quorate/server/run/member-watch';
 import {
   completeSettingAside,
@@ -104,11 +104,7 @@ export async function runServer(
 ): Promise<void> {
   const problem = serverProblem(process.versions);
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
-  const log = createLog({
-    level: config.logLevel,
-    format: config.logFormat,
-    bindings: config.raftNodeId === undefined ? {} : { member: config.raftNodeId },
-  });
+  const log = serverLog(config);
   log.info({ files: [...(options.files ?? [])], ...protectionOf(config, options.etcdOptions) }, 'settings read');
   const stop = new AbortController();
   const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);

@@ -3,7 +3,7 @@ import type { Logger } from 'pino';
 import { memberIdText } from '../common/member-id.js';
 import onDemand from '../common/on-demand.cjs';
 import { printable } from '../common/printable.js';
-import type { LogFormat, LogLevel } from '../config/settings.js';
+import type { Config, LogFormat, LogLevel } from '../config/settings.js';
 import { LineOutput, standardError } from './log-output.js';
 
 export type Log = Logger;
@@ -30,6 +30,11 @@ export function createLog(options: LogOptions): Log {
     write: options.format === 'text' ? (line: string) => write(textLine(line)) : write,
   });
   return log;
+}
+
+/** Returns the log that a server's settings ask for. */
+export function serverLog({ logLevel: level, logFormat: format, raftNodeId }: Config): Log {
+  return createLog({ level, format, bindings: raftNodeId === undefined ? {} : { member: raftNodeId } });
 }
 
 /** Fields that contain the id of a member or cluster. */

@@ -83,8 +83,11 @@ export type OpenStandalone = (
 ) => Promise<Member>;
 
 export interface ServerModules {
+  /** Opens the member. It gets more options than `open()` takes. */
   readonly openMember: OpenMember;
+  /** Opens the member of SERVICE_DEBUG. */
   readonly openStandalone: OpenStandalone;
+  /** The server's log, from createLog(). */
   readonly log: Log;
   /** Aborts startup: startServer() then rejects with the signal's reason. */
   readonly signal?: AbortSignal;

@@ -5,8 +5,9 @@ import { request as httpsRequest, type RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { directDoor, type MemberStore, openStandalone } from '@quorate/replica';
-import { createLog, parseConfig, startServer } from '@quorate/server';
+import { createLog, parseConfig } from '@quorate/server';
 import { nameOf } from '@quorate/server/auth/callers';
+import { startServer } from '@quorate/server/run/serve';
 import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
 import type { AnyJson } from './server.js';
 

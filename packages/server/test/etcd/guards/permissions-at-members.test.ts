@@ -13,7 +13,8 @@ import { freePorts, waitUntil } from '@quorate/testkit';
 import { Doors } from '@quorate/testkit/servers/entrances';
 import { CHEAP_HASH, doorsOf, guard, logIn, PASSWORD, type Tokens } from '@quorate/testkit/servers/guarded-server';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
-import { createLog, parseConfig, type RunningServer, startServer } from '../../../src/index.js';
+import { createLog, parseConfig, type RunningServer } from '../../../src/index.js';
+import { startServer } from '../../../src/run/serve.js';
 import { CALLS } from '../../../src/ui/tables.js';
 import { admittedInError, wrongAnswers } from './verdicts.js';
 

@@ -1,0 +1,41 @@
+/** Tests startServer() as the package exports it. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { connect } from '@quorate/client';
+import { freePorts } from '@quorate/testkit';
+import { type Config, type ConfigSources, parseConfig, startServer } from '../../src/library.js';
+
+async function configOf(flags: ConfigSources['flags']): Promise<Config> {
+  const [serverAddress = '', raftAddress = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const all = { serverAddress, raftAddress, raftNodeId: 'a', raftLeader: 'true', logLevel: 'silent', ...flags };
+  const parsed = parseConfig({ flags: all, env: {}, readFile: () => undefined });
+  return parsed.ok ? parsed.config : assert.fail(parsed.errors.join('; '));
+}
+
+for (const debug of ['false', 'true']) {
+  test(`startServer(config) serves clients without any modules, with SERVICE_DEBUG=${debug}`, async (t) => {
+    const raftStoreDir = mkdtempSync(path.join(tmpdir(), 'quorate-start-'));
+    const server = await startServer(await configOf({ raftStoreDir, debug }));
+    const store = await connect(server.address);
+    t.after(async () => {
+      await store.close();
+      await server.close();
+      rmSync(raftStoreDir, { recursive: true, force: true });
+    });
+    assert.equal(await store.kv.increment('visits'), 1);
+  });
+}
+
+test('startServer() uses the modules that it is given', async () => {
+  const openMember = (): Promise<never> => Promise.reject(new Error('my own'));
+  await assert.rejects(startServer(await configOf({ raftStoreDir: 'unused' }), { openMember }), /my own/);
+});
+
+test('startServer() explains an argument that is no configuration', async () => {
+  for (const given of [undefined, { ok: true, config: {} }]) {
+    await assert.rejects(startServer(given as never), { kind: 'invalid', message: /`config` of the result/ });
+  }
+});
