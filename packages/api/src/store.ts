@@ -3,6 +3,7 @@
 import { checks } from './arguments/kinds.js';
 import type { Bytes } from './arguments/values.js';
 import { invalid } from './common/errors.js';
+import { showCallers } from './common/stacks.js';
 import { WAITS } from './common/tracing.js';
 import { type BarrierOptions, barrier } from './recipes/barrier.js';
 import { Cache, type CacheOptions } from './recipes/cache.js';
@@ -42,6 +43,10 @@ function checkOrder(owner: string, given: readonly unknown[]): void {
 
 /** A shared key-value store with locks, elections, queues and other recipes. Every failed call rejects with a StoreError. */
 export abstract class Store extends BasicStore implements AsyncDisposable {
+  static {
+    showCallers(Store.prototype);
+  }
+
   /** Lets running jobs finish, then ends all calls, watches and renewals of this process. Safe to call twice. */
   abstract close(options?: CloseOptions): Promise<void>;
 

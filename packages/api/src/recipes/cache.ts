@@ -1,4 +1,5 @@
 /** Caches: an in-memory Map of the keys under a prefix, kept up to date by a watch. */
+
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
@@ -6,6 +7,7 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
+import { withCaller } from '../common/stacks.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Codec } from './codecs.js';
 import { deadlineOf } from './deadline.js';
@@ -116,7 +118,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       await this.#catchUp({ ...call, signal: ends.signal });
     } catch (error) {
       deadline.throwIfMissed();
-      throw error;
+      throw withCaller(error);
     } finally {
       deadline.clear();
       ends.end();

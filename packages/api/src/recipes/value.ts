@@ -10,6 +10,7 @@ import { copyOf } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
 import { octets } from '../common/octets.js';
+import { showCallers } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import {
@@ -56,6 +57,10 @@ const PAUSE_MS_MAX = 100;
  * `Absent` is the type that get() returns for a missing key: `undefined`, or `never` if an initial value takes the missing key's place.
  */
 export class Value<Input, Output = Input, Absent = undefined> {
+  static {
+    showCallers(Value.prototype);
+  }
+
   readonly #store: BasicStore;
   readonly #key: Uint8Array;
   readonly #codec: Codec<Input, Output>;

@@ -1,4 +1,5 @@
 /** Keys and values: `store.kv` of every store, and the code behind `client.kv`. */
+
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { ownBytes } from '../arguments/checks.js';
 import { COMMON, type Dialect } from '../arguments/dialect.js';
@@ -14,6 +15,7 @@ import {
 } from '../arguments/selection.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
+import { showCallers, withCaller } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
 import {
@@ -54,6 +56,10 @@ const DELETED = 'deleted';
 
 /** The key-value API of a store. Every failed call rejects with a StoreError. */
 export class Kv {
+  static {
+    showCallers(Kv.prototype, 'get', 'put');
+  }
+
   readonly #backend: Backend;
   readonly #writes: Writer;
   readonly #dialect: Dialect;
@@ -71,9 +77,13 @@ export class Kv {
   async get(key: Bytes, options?: GetOptions): Promise<KeyValue | undefined> {
     const taken = this.#dialect.options('get', options, GET);
     if (this.#dialect.check(checks.textOrBytes, 'key', key).length === 0) return undefined;
-    if (this.#backend.get !== undefined) return await this.#backend.get(key, taken);
-    const request = { key: ownBytes(key), revision: taken.revision, serializable: isSerializable(taken) };
-    return (await this.#backend.range(request, taken)).keyValues[0];
+    try {
+      if (this.#backend.get !== undefined) return await this.#backend.get(key, taken);
+      const request = { key: ownBytes(key), revision: taken.revision, serializable: isSerializable(taken) };
+      return (await this.#backend.range(request, taken)).keyValues[0];
+    } catch (error) {
+      throw withCaller(error);
+    }
   }
 
   /** Reads a range in one response. Reads every key if no range is given. */
@@ -91,13 +101,17 @@ export class Kv {
   /** Writes a value. */
   async put(key: Bytes, value: Bytes, options?: PutOptions): Promise<PutResult> {
     const taken = this.#checkPut('put', key, value, options);
-    const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
-    if (direct !== undefined) return await direct;
-    const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
-    if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
-    const [before, put] = results;
-    const created = before?.kind === 'range' && before.count === 0;
-    return { revision, created, previous: put?.kind === 'put' ? put.previous : undefined };
+    try {
+      const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
+      if (direct !== undefined) return await direct;
+      const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
+      if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
+      const [before, put] = results;
+      const created = before?.kind === 'range' && before.count === 0;
+      return { revision, created, previous: put?.kind === 'put' ? put.previous : undefined };
+    } catch (error) {
+      throw withCaller(error);
+    }
   }
 
   /** Writes a value only if the key does not exist. `created` is true if the value was written. */
@@ -225,7 +239,7 @@ export class Kv {
         page = await this.#read({ key: first, rangeEnd }, { ...options, revision, limit });
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
-        if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw error;
+        if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw withCaller(error);
         limit = Math.ceil(limit / 8);
         continue;
       }

@@ -1,9 +1,11 @@
 /** Leases: `store.leases`. */
+
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import { invalid, StoreError } from '../common/errors.js';
+import { showCallers } from '../common/stacks.js';
 import type { LeaseBackend, TimeToLive } from './backend.js';
 
 export interface GrantOptions extends CallOptions {
@@ -43,6 +45,10 @@ const TIME_TO_LIVE: Table<TimeToLiveOptions> = { ...CALL, keys: checks.flag };
 const seconds = checks.integer(1);
 
 export class Leases {
+  static {
+    showCallers(Leases.prototype);
+  }
+
   readonly #backend: LeaseBackend;
   readonly #dialect: Dialect;
 

@@ -1,9 +1,11 @@
 /** Transactions: operations that run in one revision, depending on conditions. */
+
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { COMMON, type Dialect } from '../arguments/dialect.js';
 import { checks } from '../arguments/kinds.js';
 import { isUint8Array } from '../arguments/values.js';
+import { showCallers } from '../common/stacks.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
 import { GUARDS, type Guards, type Writer } from './writes.js';
 
@@ -18,6 +20,10 @@ const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'request
  * several times. Only commit() sends the transaction.
  */
 export class Txn {
+  static {
+    showCallers(Txn.prototype);
+  }
+
   readonly #writes: Writer;
   readonly #dialect: Dialect;
   readonly #compare: Condition[] = [];

@@ -8,6 +8,7 @@ import { bounded } from '../common/bounds.js';
 import { invalid } from '../common/errors.js';
 import { leaving } from '../common/generators.js';
 import { onAbort } from '../common/signals.js';
+import { withCaller } from '../common/stacks.js';
 import type { Backend, WatchBatch, WatchEvent } from './backend.js';
 
 /** If no key, prefix or range is given, the watch reports every key. */
@@ -134,6 +135,8 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
           yield item;
         }
       }
+    } catch (error) {
+      throw withCaller(error);
     } finally {
       this.#end();
     }

@@ -15,6 +15,7 @@ import {
 } from '@quorate/api';
 import { CALL } from '@quorate/api/arguments/call-options';
 import { Dialect, isBytes, isDetached } from '@quorate/api/arguments/index';
+import { withCaller } from '@quorate/api/common/stacks';
 import { wrapped } from '@quorate/api/store/wrapped';
 import type { Command, Response } from '@quorate/store';
 import { LIMITS } from '../member/arguments/calls.js';
@@ -98,7 +99,11 @@ export class MemberKv extends Kv {
 
   /** Executes a command of the store, such as a transaction or the grant of a lease. */
   async execute(command: Command, options?: CallOptions): Promise<Response> {
-    return await this.#backend.execute(commandOf(command), DIALECT.options('execute', options, CALL), copyOfResponse);
+    try {
+      return await this.#backend.execute(commandOf(command), DIALECT.options('execute', options, CALL), copyOfResponse);
+    } catch (error) {
+      throw withCaller(error);
+    }
   }
 }
 

@@ -1,5 +1,7 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
+
 import { randomBytes } from 'node:crypto';
+import { showCallers } from '@quorate/api/common/stacks';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.js';
@@ -27,6 +29,10 @@ const access = checks.oneOf<PermissionType>('read', 'write', 'readwrite');
 
 /** The in-process equivalent of `client.auth`. The member's own process has full access, so no credentials are needed. */
 export class MemberAuth {
+  static {
+    showCallers(MemberAuth.prototype);
+  }
+
   readonly #member: BareMember;
   readonly #repeated: RepeatedWrites | undefined;
 

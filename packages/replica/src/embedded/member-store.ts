@@ -1,5 +1,7 @@
 /** Exposes an in-process member through the generic Store interface. */
+
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
+import { showCallers } from '@quorate/api/common/stacks';
 import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
@@ -21,6 +23,10 @@ import { RepeatedWrites } from './repeated-writes.js';
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
+  static {
+    showCallers(MemberStore.prototype);
+  }
+
   declare readonly kv: MemberKv;
   /** The cluster's status and membership. */
   readonly cluster: Required<Cluster>;

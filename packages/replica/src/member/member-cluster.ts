@@ -1,4 +1,5 @@
 /** Implements `member.cluster` over the replica. */
+import { showCallers } from '@quorate/api/common/stacks';
 import { isVoter } from '@quorate/raft';
 import type { ReplicaOptions } from '../core/common/options.js';
 import type { CheckStatus } from '../core/members/check-record.js';
@@ -32,6 +33,10 @@ export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
 }
 
 export class MemberCluster implements Cluster {
+  static {
+    showCallers(MemberCluster.prototype);
+  }
+
   readonly #replica: Replica;
   readonly #self: Self;
   readonly #backup: Backup | undefined;

@@ -4,6 +4,7 @@
  * If a worker is paused for too long, a second worker may run the same job at the same time. To be safe, a handler should stop when its
  * `signal` is aborted, and pass `fence: job` to its writes.
  */
+
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
@@ -11,6 +12,7 @@ import { shown, textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
+import { showCallers } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -72,6 +74,10 @@ function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
 }
 
 export class Queue<Type> {
+  static {
+    showCallers(Queue.prototype);
+  }
+
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #queue: WorkedQueue<Type>;

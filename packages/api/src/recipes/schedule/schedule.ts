@@ -1,4 +1,5 @@
 /** Shows schedules to people, and lets them trigger, pause and destroy one. None of these calls takes part in a schedule. */
+
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
@@ -6,6 +7,7 @@ import { textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
 import { clipped } from '../../common/records.js';
+import { showCallers } from '../../common/stacks.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
@@ -61,6 +63,10 @@ export async function schedules(store: BasicStore, options?: SchedulesOptions): 
 }
 
 export class Schedule {
+  static {
+    showCallers(Schedule.prototype);
+  }
+
   readonly #store: BasicStore;
   readonly #name: string;
   readonly #keys: ScheduleKeys;

@@ -1,0 +1,61 @@
+/**
+ * Puts the caller into the stack of a rejection. Most errors are made in a callback of a socket, a timer or a member's turn, whose stack
+ * has no frame of the application.
+ *
+ * V8 can name the async functions that await a promise while a handler of that promise runs. The stack is therefore captured only once a
+ * call has failed.
+ */
+import { STORE_CLOSED, StoreError } from './errors.js';
+
+/** The errors that a caller already has. One error may fail many calls, such as those of a batch. */
+const handedOut = new WeakSet<StoreError>();
+
+/**
+ * Returns the error to throw to the caller, or a copy if another caller has it. Call this after an `await`, or in a promise's handler.
+ * `mayBeCallers` says that the caller's own callback may have thrown the error, which must then come back as the same object.
+ */
+export function withCaller(error: unknown, mayBeCallers: boolean = false): unknown {
+  if (!(error instanceof StoreError)) return error;
+  const isShared = error === STORE_CLOSED || (handedOut.has(error) && !mayBeCallers);
+  handedOut.add(error);
+  const fresh = new Error(error.message);
+  const callers = String(fresh.stack).match(/\n {4}at async .*/g);
+  // A program may have replaced the format of stacks.
+  if (callers === null || typeof error.stack !== 'string' || error.stack.includes(callers[0])) return error;
+  if (!isShared) {
+    Reflect.set(error, 'stack', error.stack + callers.join(''));
+    return error;
+  }
+  const { stack: _, ...fields } = Object.getOwnPropertyDescriptors(error);
+  Object.defineProperties(Object.setPrototypeOf(fresh, Object.getPrototypeOf(error)), fields);
+  fresh.stack = `${error.name}: ${error.message}${callers.join('')}`;
+  return fresh;
+}
+
+function rethrow(error: unknown): never {
+  throw withCaller(error);
+}
+
+function rethrowCallers(error: unknown): never {
+  throw withCaller(error, true);
+}
+
+function isCallback(value: unknown): boolean {
+  return typeof value === 'function';
+}
+
+/**
+ * Makes the promises of a prototype's own methods reject through withCaller(). That costs one more promise for each call, so the
+ * `hot` methods catch their errors themselves.
+ */
+export function showCallers<Methods extends object>(methods: Methods, ...hot: readonly (keyof Methods)[]): void {
+  for (const [name, { value: method }] of Object.entries(Object.getOwnPropertyDescriptors(methods))) {
+    if (typeof method !== 'function' || name === 'constructor' || hot.includes(name as keyof Methods)) continue;
+    function traced(this: unknown, ...given: unknown[]): unknown {
+      const result: unknown = method.apply(this, given);
+      return result instanceof Promise ? result.catch(given.some(isCallback) ? rethrowCallers : rethrow) : result;
+    }
+    Object.defineProperties(traced, { name: { value: name }, length: { value: method.length } });
+    Object.defineProperty(methods, name, { value: traced });
+  }
+}
