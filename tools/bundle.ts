@@ -17,10 +17,11 @@
 import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import type { InputOptions, Plugin } from 'rolldown';
+import type { InputOptions, Plugin, SourceDescription } from 'rolldown';
 import { isDependency } from './files.js';
 import { LIBRARIES } from './libraries.js';
 import { buildPage, PAGE_INPUTS, PAGE_LICENSES, PAGE_MODULE } from './page.js';
+import { MAP_OPTIONS, SOURCE_MAPS } from './source-maps.js';
 
 const SELF = fileURLToPath(import.meta.url);
 const PACKAGES = path.join(path.dirname(SELF), '..', '..', 'packages');
@@ -53,7 +54,11 @@ function isPageUpToDate(): boolean {
 
 function isUpToDate(): boolean {
   const inputs = readdirSync(PACKAGES).map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
-  const tools = [SELF, PAGE_MODULE, path.join(path.dirname(SELF), 'plain-members.js')].map(modifiedMs);
+  const tools = [
+    SELF,
+    PAGE_MODULE,
+    ...['plain-members.js', 'source-maps.js'].map((name) => path.join(path.dirname(SELF), name)),
+  ].map(modifiedMs);
   const names = Object.keys({ ...PROGRAM_ENTRIES, ...LIBRARY_ENTRIES });
   const outputs = names.map((name) => modifiedMs(path.join(PROGRAMS, `${name}.js`)));
   return Math.min(...outputs) > Math.max(...tools, ...inputs);
@@ -98,19 +103,24 @@ async function write(options: InputOptions): Promise<readonly string[]> {
     platform: 'node',
     external: isDependency,
     makeAbsoluteExternalsRelative: false,
-    plugins: [options.plugins, keepingCommonJs(copied), ASCII_ONLY],
+    plugins: [SOURCE_MAPS, options.plugins, keepingCommonJs(copied), ASCII_ONLY],
   });
-  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false });
+  const { output } = await build.write({ dir: PROGRAMS, format: 'esm', comments: false, ...MAP_OPTIONS });
   await build.close();
   return [...output.map(({ fileName }) => fileName), ...copied];
 }
 
 async function bundle(): Promise<void> {
   const { withPlainMembers } = await import('./plain-members.js');
+  // The rewriting keeps every line where it is, so the compiler's map still fits.
+  const handler = (code: string, file: string): SourceDescription => ({
+    code: withPlainMembers(code, file),
+    map: null,
+  });
   const programs = await write({
     input: PROGRAM_ENTRIES,
     optimization: { inlineConst: { mode: 'all', pass: 3 } },
-    plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler: withPlainMembers } }],
+    plugins: [{ name: 'plain-members', transform: { filter: { code: 'this.#' }, handler } }],
   });
   const written = new Set([LICENSES, ...programs, ...(await write({ input: LIBRARY_ENTRIES }))]);
   copyFileSync(PAGE_LICENSES, path.join(PROGRAMS, LICENSES));

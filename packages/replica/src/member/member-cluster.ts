@@ -1,5 +1,4 @@
 /** Implements `member.cluster` over the replica. */
-import { showCallers } from '@quorate/api/common/stacks';
 import { isVoter } from '@quorate/raft';
 import type { ReplicaOptions } from '../core/common/options.js';
 import type { CheckStatus } from '../core/members/check-record.js';
@@ -33,10 +32,6 @@ export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
 }
 
 export class MemberCluster implements Cluster {
-  static {
-    showCallers(MemberCluster.prototype);
-  }
-
   readonly #replica: Replica;
   readonly #self: Self;
   readonly #backup: Backup | undefined;

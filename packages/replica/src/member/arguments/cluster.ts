@@ -1,6 +1,7 @@
 /** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
+import { showCallers } from '@quorate/api/common/stacks';
 import type { CheckStatus } from '../../core/members/check-record.js';
 import { overlongField } from '../../core/members/membership.js';
 import type {
@@ -64,6 +65,10 @@ export const memberAddresses: Check<readonly MemberAddress[]> = checks.listOf(
 );
 
 export class CheckedCluster implements Cluster {
+  static {
+    showCallers(CheckedCluster.prototype);
+  }
+
   readonly #cluster: Required<Cluster>;
 
   constructor(cluster: Required<Cluster>) {
