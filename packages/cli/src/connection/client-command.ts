@@ -1,11 +1,14 @@
 /** Options shared by all commands that connect to a cluster. */
+
 import type { Credentials } from '@quorate/client';
 import { parseDurationMs } from '@quorate/server/config/duration';
+import { meaningOf } from '@quorate/server/config/readings';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import type { CliIo } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';
 import { endpointOption } from './endpoint-option.js';
 import { DEFAULT_TIMEOUT_MS, endpointsFrom } from './endpoints.js';
+import { sharedEndpoint } from './shared-directory.js';
 import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls-options.js';
 
 export interface ClientOptions extends TlsFlags, UserFlag {
@@ -16,7 +19,7 @@ export interface ClientOptions extends TlsFlags, UserFlag {
 
 /** How to reach a cluster. */
 export interface Reach {
-  /** Endpoints as host:port, in the order in which they are tried. */
+  /** Endpoints as host:port, in the order in which they are tried, or the socket of a shared directory. */
   readonly addresses: readonly string[];
   readonly tls: CommandTls;
   readonly credentials: Credentials | undefined;
@@ -55,12 +58,21 @@ export function parseDuration(value: string, leastMs: number = 0): number {
   return durationMs;
 }
 
+const NO_USER = 'a shared directory takes no --user: whoever can reach its socket has every permission';
+
 export function contextOf(io: CliIo, options: ClientOptions): Context {
   const variable = io.env['QUORATE_ENDPOINTS'];
+  const rest = { io, json: options.json === true, timeoutMs: options.timeout };
+  const shared = sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [meaningOf(variable ?? '')]);
+  if (shared !== undefined) {
+    if (options.user !== undefined) throw new CliFailure(EXIT.usage, NO_USER);
+    // The certificates and the password in the environment are meant for a server.
+    return { ...rest, addresses: [shared], tls: undefined, credentials: undefined };
+  }
   const addresses = endpointsFrom(options.endpoint, variable);
   const tls = commandTls(options, io, options.endpoint.length > 0 ? options.endpoint : [variable ?? '']);
   const credentials = credentialsOf(options, io);
-  return { io, json: options.json === true, addresses, tls, credentials, timeoutMs: options.timeout };
+  return { ...rest, addresses, tls, credentials };
 }
 
 export function examples(command: Command, ...lines: readonly string[]): Command {

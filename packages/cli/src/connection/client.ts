@@ -1,13 +1,15 @@
 /** Connects a command to etcd's API through @quorate/client, and turns the client's errors into exit codes. */
+
 import {
   Client,
   ClientError,
   type ClientOptions as ClientSettings,
-  type ClientStore,
+  ClientStore,
   connect,
   StoreError,
 } from '@quorate/client';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
+import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { plainMessage, withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode } from '../common/io.js';
 import { type ClientOptions, contextOf, type Reach } from './client-command.js';
@@ -27,6 +29,12 @@ const NOT_HERE: ReadonlySet<ClientError['etcdName']> = new Set([
 /** Errors of the JSON gateway itself, which has not passed the request on. */
 const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
 
+const NEEDS_SERVER = 'a shared directory serves only keys, leases and watches: this command needs a server';
+
+function needsServer({ grpcName, endpoint = '' }: ClientError): boolean {
+  return grpcName === 'UNIMPLEMENTED' && socketPathIn(endpoint) !== undefined;
+}
+
 export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
   return {
     endpoints: tls === undefined ? addresses : addresses.map((address) => `https://${address}`),
@@ -44,7 +52,10 @@ export async function withStore<Result>(
 ): Promise<Result> {
   let store: ClientStore | undefined;
   try {
-    store = await connect(settingsOf(contextOf(io, options)));
+    const context = contextOf(io, options);
+    // connect() asks for a server's status, which the host of a shared directory does not serve.
+    const isShared = context.addresses.some((address) => socketPathIn(address) !== undefined);
+    store = isShared ? new ClientStore(new Client(settingsOf(context))) : await connect(settingsOf(context));
     return await work(store);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -82,6 +93,7 @@ export async function withClient<Result>(
 /** Converts the client error of an administrative command into a message and an exit code. */
 export function clientFailure(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
+  if (needsServer(error)) return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   const { outcome, grpcName, endpoint, message } = error;
   const code = outcome === 'invalid' ? EXIT.usage : grpcName === 'UNAVAILABLE' ? exitCodeOf(error) : EXIT.failed;
   return new CliFailure(code, endpoint === undefined ? message : `${endpoint}: ${message}`, { cause: error });
@@ -148,6 +160,7 @@ async function callAsJson<Request, Response>(
 }
 
 function attemptFailure(address: string, error: ClientError): Error {
+  if (needsServer(error)) return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   const reason = `${address}: ${plainMessage(error.message)}`;
   if (NOT_HERE.has(error.etcdName)) return new TryNext(reason);
   // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.

@@ -8,7 +8,7 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 export interface UserFlag {
   readonly user?: string;
   /** The credentials that login.ts has chosen among the possible ones. */
-  readonly login?: Credentials;
+  readonly login?: Credentials | undefined;
 }
 
 export function addUserOption(command: Command): Command {

@@ -5,7 +5,10 @@ import { devAddress } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
 export function endpointOption(description = 'member to ask; may be repeated'): Option {
-  return new Option('-e, --endpoint <host:port>', `${description} [QUORATE_ENDPOINTS]`)
+  return new Option(
+    '-e, --endpoint <host:port>',
+    `${description}; or the path of a shared directory [QUORATE_ENDPOINTS]`,
+  )
     .argParser((value: string, previous: readonly string[]) => [...previous, value])
     .default([], DEFAULT_ENDPOINT);
 }

@@ -1,5 +1,7 @@
 /** Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client (client.ts). */
+
 import { printable } from '@quorate/server/common/printable';
+import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT, type ExitCode } from '../common/io.js';
@@ -20,13 +22,15 @@ export interface Call {
 
 /** Asks one member. Rejects with a RequestFailure. */
 export async function ask(
-  { tls, credentials, timeoutMs }: Reach,
+  { addresses, tls, credentials, timeoutMs }: Reach,
   address: string,
   call: Call,
 ): Promise<ClientResponse> {
   return await send({
     ...call,
     address,
+    // Only the user may name a socket. Other addresses come from a member's response.
+    socketPath: addresses.includes(address) ? socketPathIn(address) : undefined,
     timeoutMs,
     security: await callSecurity(tls),
     headers: loginHeaders(credentials),

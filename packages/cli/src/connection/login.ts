@@ -40,7 +40,10 @@ async function firstAccepted(
     import('./client.js'),
   ]);
   const timeoutMs = Math.min(options.timeout, LOGIN_TIMEOUT_MS);
-  const client = new Client(settingsOf({ ...contextOf(io, options), credentials: undefined, timeoutMs }));
+  const context = contextOf(io, { ...options, login: possible[0] });
+  // A shared directory has no login.
+  if (context.credentials === undefined) return possible[0];
+  const client = new Client(settingsOf({ ...context, credentials: undefined, timeoutMs }));
   try {
     for (const credentials of possible) {
       const { user: name, password } = credentials;

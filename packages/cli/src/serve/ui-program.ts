@@ -22,6 +22,7 @@ export function addUi(program: Command, io: CliIo, parsePort: (value: string) =>
   examples(
     command,
     'quorate ui --endpoint 10.0.0.1:8888,10.0.0.2:8888,10.0.0.3:8888',
+    'quorate ui --endpoint ./data',
     'quorate ui --endpoint db1:8888 --cacert ca.crt --cert anna.crt --key anna.key --read-only',
   );
 }

@@ -24,8 +24,11 @@ export async function serveUi(
       throw new CliFailure(exitCode, withAdvice(printable(cause.message)), { cause });
     });
     const stopped = new Promise((resolve) => onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], resolve));
-    const who = user === undefined ? '' : ` Anybody on this machine who has this address acts as ${printable(user)}.`;
-    io.out(`The web page of ${endpoint} is at\n\n  ${server.url}\n\nCtrl-C stops it.${who}\n`);
+    const actor = endpoint === undefined ? "the directory's owner" : user;
+    const who = actor === undefined ? '' : ` Anybody on this machine who has this address acts as ${printable(actor)}.`;
+    io.out(
+      `The web page of ${endpoint ?? 'the shared directory'} is at\n\n  ${server.url}\n\nCtrl-C stops it.${who}\n`,
+    );
     await stopped;
   } finally {
     await server.close();

@@ -1,4 +1,5 @@
-/** The host is the store that has locked a shared data directory. It runs the member, and serves its guests and itself at the socket. */
+/** The host is the store that has locked a shared data directory. It runs the member, and serves all stores and commands at the socket. */
+
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -8,6 +9,7 @@ import { faultsTo } from '@quorate/replica/member/door';
 import { unusable } from '@quorate/replica/member/interface/data-directory';
 import { open as openMember } from '@quorate/replica/member/member';
 import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
+import type { OwnerHttp } from '@quorate/server/ui/owner-http';
 import { HELLO } from './guest.js';
 import { greetingOf } from './options.js';
 import type { SocketFile } from './socket-file.js';
@@ -19,6 +21,9 @@ const GRACE_MS = 1_000;
 
 /** Milliseconds between two checks that the socket is still there. */
 const CHECK_MS = 1_000;
+
+/** Matches the start of a request of HTTP/1. That of gRPC is `PRI`. */
+const HTTP_1 = /^(?:GET|POST|PUT|DELETE) /;
 
 const VERSION_WAIT_MS = 2_000;
 const VERSION_POLL_MS = 5;
@@ -34,13 +39,17 @@ export class Host {
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
   readonly #checks: NodeJS.Timeout = setInterval(() => this.#restoreSocket(), CHECK_MS).unref();
+  readonly #onFault: (error: unknown) => void;
+  /** Loaded at the first request, because most hosts never get one. */
+  #http: Promise<OwnerHttp> | undefined;
   #stoppedServing: Promise<void> | undefined;
 
   private constructor(member: Member, options: OpenOptions, file: SocketFile) {
     const { electionMs, onFault } = memberSettings(options);
     this.#member = member;
     this.#file = file;
-    this.#endpoint = new OwnerEndpoint(member, { electionMs, onFault: faultsTo(onFault) });
+    this.#onFault = faultsTo(onFault);
+    this.#endpoint = new OwnerEndpoint(member, { electionMs, onFault: this.#onFault });
     this.#greeting = `${JSON.stringify(greetingOf(options))}\n`;
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
@@ -110,6 +119,9 @@ export class Host {
     socket.once('data', (head: Buffer) => {
       if (head[0] === HELLO) {
         socket.write(this.#greeting);
+      } else if (HTTP_1.test(head.toString('latin1', 0, 8))) {
+        socket.pause().unshift(head);
+        void this.#serveHttp(socket);
       } else {
         this.#sockets.delete(socket);
         this.#endpoint.accept(socket, head);
@@ -117,11 +129,26 @@ export class Host {
     });
   }
 
+  async #serveHttp(socket: Socket): Promise<void> {
+    try {
+      this.#http ??= import('@quorate/server/ui/owner-http').then(
+        ({ OwnerHttp }) => new OwnerHttp(this.#member, this.#onFault),
+      );
+      const http = await this.#http;
+      if (this.#stoppedServing !== undefined) http.close();
+      if (!socket.destroyed) http.accept(socket);
+    } catch (error) {
+      socket.destroy();
+      this.#onFault(error);
+    }
+  }
+
   /** Removes the socket and finishes the calls in progress. This must begin before the member unlocks the directory for the next host. */
   #stopServing(): Promise<void> {
     if (this.#stoppedServing !== undefined) return this.#stoppedServing;
     clearInterval(this.#checks);
     this.#server.close();
+    this.#http?.then((http) => http.close()).catch(() => {});
     try {
       this.#file.removeFolder();
     } catch {

@@ -4,9 +4,11 @@
  * The host's own store uses the socket too. A takeover is then the same for every store, and nothing new to the client: a lost connection,
  * after which it repeats its calls, resumes its watches and renews its leases.
  */
+
 import { Client, ClientStore } from '@quorate/client';
 import type { BackupStatus, ClusterOptions } from '@quorate/replica';
 import { memberSettings } from '@quorate/replica/member/arguments/options';
+import { SOCKET_ENDPOINT, socketEndpoint } from '@quorate/server/common/shared-socket';
 import { Attachment } from './attachment.js';
 import { sharedOptions } from './options.js';
 import type { SharedStore } from './types.js';
@@ -26,6 +28,10 @@ class AttachedStore extends ClientStore implements SharedStore {
     return this.#attachment.isHost;
   }
 
+  get [SOCKET_ENDPOINT](): string | undefined {
+    return this.closed.aborted ? undefined : socketEndpoint(this.#attachment.file.address);
+  }
+
   backupStatus(): BackupStatus | undefined {
     return this.#attachment.backupStatus;
   }
@@ -41,7 +47,7 @@ export async function openShared(given: ClusterOptions): Promise<SharedStore> {
   const options = sharedOptions(given);
   const attachment = await Attachment.open(options);
   const client = new Client({
-    endpoints: [`unix://${attachment.file.address}`],
+    endpoints: [socketEndpoint(attachment.file.address)],
     callTimeoutMs: memberSettings(options).requestTimeoutMs,
     callsMax: NO_LIMIT,
     // A Unix socket never breaks unnoticed. Dropping the connection to a paused host would only leave writes with an unknown outcome.

@@ -6,15 +6,15 @@
  *
  * Only the process that has locked the data directory creates or deletes the folder.
  */
+
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
 import { makeFolder } from '@quorate/replica/adapters/disk/make-directory';
 import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/adapters/system/kernel-lock';
 import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
 import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common/shared-socket';
 
-const FOLDER = '/host';
-const SOCKET = `${FOLDER}/socket`;
-const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - SOCKET.length;
+const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;
 
 export class SocketFile {
   /** The socket's path, short enough for a socket address. Valid until close(). */
@@ -26,9 +26,9 @@ export class SocketFile {
 
   private constructor(dir: string, fd: number | undefined) {
     this.#fd = fd;
-    this.#path = `${dir}${SOCKET}`;
-    this.folder = `${dir}${FOLDER}`;
-    this.address = fd === undefined ? this.#path : `/proc/self/fd/${fd}${SOCKET}`;
+    this.#path = `${dir}${HOST_SOCKET}`;
+    this.folder = `${dir}${HOST_FOLDER}`;
+    this.address = fd === undefined ? this.#path : `/proc/self/fd/${fd}${HOST_SOCKET}`;
   }
 
   /** Creates the data directory if necessary. `dir` must be absolute. */

@@ -11,6 +11,8 @@ import type { CallSecurity } from '../tls/call-security.js';
 export interface ClientRequest {
   /** The address to send the request to, as host:port. */
   readonly address: string;
+  /** A Unix socket to connect to instead. `address` is then only a name for errors. */
+  readonly socketPath?: string | undefined;
   readonly method: string;
   readonly path: string;
   readonly headers?: Readonly<Record<string, string>>;
@@ -65,9 +67,9 @@ export async function send(request: ClientRequest): Promise<ClientResponse> {
 }
 
 function sendOnce(request: ClientRequest): Promise<ClientResponse> {
-  const { address, method, path, timeoutMs, signal, security } = request;
+  const { address, method, path, timeoutMs, signal, security, socketPath } = request;
   const body = request.body === undefined ? undefined : JSON.stringify(request.body);
-  const at = parseAddress(address);
+  const at = parseAddress(socketPath === undefined ? address : 'localhost:80');
   if (at === undefined || /\p{Cc}/u.test(address)) {
     return Promise.reject(
       new RequestFailure('unreachable', `${address} is not an address of the form host:port or [IPv6]:port`),
@@ -90,7 +92,7 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
     const host = at.host === '' ? 'localhost' : at.host;
     const connection =
       security === undefined
-        ? { agent: false as const }
+        ? { agent: false as const, socketPath }
         : { createConnection: (): Socket => security.connect(host, at.port) };
     const outgoing = onDemand.http().request(
       {

@@ -1,17 +1,20 @@
 /** The entry point `quorate/ui`: the web page of an embedded member, in an application's own HTTP server. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { Store } from '@quorate/api';
 import { Checks, isObject, type Table } from '@quorate/api/arguments/index';
 import { invalid } from '@quorate/api/common/errors';
 import type { Member } from '@quorate/replica';
+import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { hostList } from '../config/kinds.js';
 import { FRAME_ANCESTOR, NAME_COLORS } from '../config/ui-settings.js';
 import type { PageOptions } from './mount-options.js';
-import type { MountedPage } from './mounted-page.js';
+import type { MountedPage, PageStore } from './mounted-page.js';
 
 export type { PageAccess, PageOptions } from './mount-options.js';
 
-/** A store from `open()` without `shared`. */
-type Embedded = Pick<Member, 'door' | 'cluster'>;
+/** A store from `open()`, with or without `shared`. */
+type Embedded = Pick<Member, 'door' | 'cluster'> | (Store & { readonly isHost: boolean });
 
 const checks = new Checks(invalid);
 const matching = (allowed: string, isOf: (text: string) => boolean): ReturnType<typeof checks.listOf<string>> =>
@@ -30,9 +33,7 @@ const OPTIONS: Table<PageOptions<never>> = {
   onError: checks.callback(),
 };
 
-const NO_MEMBER =
-  'needs a store from open() without `shared`, because the page reads the memory of a member in this process. ' +
-  'For a store from connect(), open /ui/ of a member, or run `quorate ui`';
+const NO_MEMBER = 'needs a store from open(). For a store from connect(), open /ui/ of a member, or run `quorate ui`';
 
 interface Mount<Request> {
   /** `path` follows the path of the mount, and begins with a slash. */
@@ -43,7 +44,7 @@ interface Mount<Request> {
 /** Checks the arguments at once, and loads the page's code at the first request. */
 function mount<Request>(owner: string, store: Embedded, given: PageOptions<Request> | undefined): Mount<Request> {
   if (store instanceof Promise) throw invalid(`${owner} got a promise: await open() first`);
-  if (!isObject(store) || !isObject(store.door) || !isObject(store.cluster)) throw invalid(`${owner} ${NO_MEMBER}`);
+  if (!isPageStore(store)) throw invalid(`${owner} ${NO_MEMBER}`);
   const { onError = warn, ...options } = checks.optionsOf(owner, given, OPTIONS) as PageOptions<Request>;
   let page: Promise<MountedPage<Request>> | undefined;
   return {
@@ -58,6 +59,12 @@ function mount<Request>(owner: string, store: Embedded, given: PageOptions<Reque
     },
     close: () => void page?.then((loaded) => loaded.close(), onError),
   };
+}
+
+function isPageStore(store: unknown): store is PageStore {
+  if (!isObject(store)) return false;
+  const { door, cluster } = store as Partial<Member>;
+  return SOCKET_ENDPOINT in store || (isObject(door) && isObject(cluster));
 }
 
 function warn(error: unknown): void {

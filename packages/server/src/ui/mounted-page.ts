@@ -1,13 +1,17 @@
 /** The web page in an application. The application is the member's owner, so it must say who else may act as the owner. */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Member } from '@quorate/replica';
+import type { Session } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
+import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { formatAddress, isLoopback } from '../config/address.js';
 import { hostOf, OwnHosts } from '../listen/own-hosts.js';
 import { CallError } from './common/errors.js';
-import { PageHandler } from './http/handler.js';
+import { PageHandler, type Responder } from './http/handler.js';
 import { type Access, MemberCalls } from './member-calls.js';
 import type { PageOptions } from './mount-options.js';
+import { Relay } from './relay.js';
 
 const BY_APPLICATION = 'this page is read-only: the application allows no changes here';
 const BY_DEFAULT = 'this page is read-only until the application passes the option `authorize`, or the store has users';
@@ -19,36 +23,35 @@ const UNDECIDED = new CallError(
 );
 const PROXY_HEADER = /^(?:forwarded|via|x-forwarded-.*|x-real-ip)$/;
 
+interface Shared {
+  readonly [SOCKET_ENDPOINT]: string | undefined;
+}
+
+export type PageStore = Pick<Member, 'door' | 'cluster'> | Shared;
+
+/** Decides on a request. `hasUsers` says whether the visitor's own login can protect the store. */
+type Judge = (incoming: IncomingMessage, hasUsers: boolean) => Promise<Access>;
+
 export class MountedPage<Request> {
   readonly #handler: PageHandler;
   readonly #requests = new WeakMap<IncomingMessage, Request>();
 
-  constructor(
-    member: Pick<Member, 'door' | 'cluster'>,
-    options: PageOptions<Request>,
-    onFault: (error: unknown) => void,
-  ) {
+  constructor(store: PageStore, options: PageOptions<Request>, onFault: (error: unknown) => void) {
     const { authorize, readOnly, name, color = 'blue', frameAncestors, hosts } = options;
-    const { door } = member;
-    const callers = new Callers(
-      () => door.rights(),
-      CALLER_DEFAULTS,
-      () => door.header.clusterId,
-    );
     const readOnlyReason = readOnly === true ? BY_APPLICATION : undefined;
-    const access = async (incoming: IncomingMessage): Promise<Access> => {
+    const access = async (incoming: IncomingMessage, hasUsers: boolean): Promise<Access> => {
       if (authorize !== undefined) {
         const result = await authorize(this.#requests.get(incoming) as Request);
         if (result !== true && result !== 'read-only') throw REFUSED;
         return { isOwner: true, readOnlyReason: result === true ? readOnlyReason : BY_APPLICATION };
       }
-      if (callers.isNeeded) return { readOnlyReason };
+      if (hasUsers) return { readOnlyReason };
       if (!isFromDeveloper(incoming)) throw UNDECIDED;
       return { readOnlyReason: BY_DEFAULT };
     };
     const environment = name === undefined ? undefined : { name, color };
     this.#handler = new PageHandler({
-      responder: new MemberCalls({ member: () => member, callers, access, environment }).respond,
+      responder: SOCKET_ENDPOINT in store ? relayed(store, access, environment) : direct(store, access, environment),
       frameAncestors,
       hosts: new OwnHosts(
         hosts?.map((host) => host.toLowerCase()),
@@ -71,6 +74,26 @@ export class MountedPage<Request> {
   close(): void {
     this.#handler.close();
   }
+}
+
+function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: Session['environment']): Responder {
+  const { door } = member;
+  const callers = new Callers(
+    () => door.rights(),
+    CALLER_DEFAULTS,
+    () => door.header.clusterId,
+  );
+  const access = (incoming: IncomingMessage): Promise<Access> => judge(incoming, callers.isNeeded);
+  return new MemberCalls({ member: () => member, callers, access, environment }).respond;
+}
+
+/** The host takes every call at its socket for the owner's, so the directory's users admit nobody here. */
+function relayed(store: Shared, judge: Judge, environment: Session['environment']): Responder {
+  const relay = new Relay({ endpoints: () => [store[SOCKET_ENDPOINT] ?? []].flat(), environment });
+  return async (name, exchange) => {
+    const { readOnlyReason } = await judge(exchange.incoming, false);
+    await relay.respond(name, exchange, readOnlyReason);
+  };
 }
 
 /** A proxy on this machine makes every request look local. Most proxies add a header, and nginx by default speaks HTTP/1.0. */

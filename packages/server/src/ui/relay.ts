@@ -3,11 +3,13 @@
  *
  * A call goes to the next member if that is safe: always for a read, and for a write only if no member has executed it.
  */
+
 import type { IncomingMessage } from 'node:http';
 import { linked } from '@quorate/api';
 import type { ErrorBody } from '@quorate/ui/protocol/common';
 import type { Session } from '@quorate/ui/protocol/session';
-import { RequestFailure, send } from '../http-api/client.js';
+import { socketPathIn } from '../common/shared-socket.js';
+import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import type { CallSecurity } from '../tls/call-security.js';
 import { CallError } from './common/errors.js';
 import type { Exchange } from './http/exchange.js';
@@ -23,12 +25,13 @@ const LOGIN_TIMEOUT_MS = 30_000;
 const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
 
 export interface RelayOptions {
-  /** Returns the members' client addresses as host:port, the best first. It is called for each request. */
+  /** Returns the members' client addresses as host:port, the best first, or the socket of a shared directory. It is called for each request. */
   readonly endpoints: () => readonly string[];
   readonly security?: CallSecurity | undefined;
   /** The user as whom every visitor acts. Without it, visitors log in themselves. */
   readonly credentials?: { readonly user: string; readonly password: string } | undefined;
   readonly isReadOnly?: boolean | undefined;
+  readonly environment?: Session['environment'] | undefined;
 }
 
 interface Request {
@@ -48,22 +51,29 @@ interface Reply {
 export class Relay {
   readonly #options: RelayOptions;
   readonly #failedAtMs = new Map<string, number>();
+  readonly #readOnlyReason: string | undefined;
   #credentials: RelayOptions['credentials'];
   #authorization: string | undefined;
   #login: Promise<void> | undefined;
 
   constructor(options: RelayOptions) {
     this.#options = options;
+    this.#readOnlyReason = options.isReadOnly === true ? READ_ONLY : undefined;
     this.#credentials = options.credentials;
   }
 
-  readonly respond = async (name: string, exchange: Exchange): Promise<void> => {
+  /** `readOnlyReason` refuses the writes of this visitor. */
+  readonly respond = async (
+    name: string,
+    exchange: Exchange,
+    readOnlyReason: string | undefined = this.#readOnlyReason,
+  ): Promise<void> => {
     if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'there is no such call');
     const kind = kindOf(name);
-    if (kind === 'write' && this.#options.isReadOnly === true) throw new CallError(403, 'read-only', READ_ONLY);
+    if (kind === 'write' && readOnlyReason !== undefined) throw new CallError(403, 'read-only', readOnlyReason);
     const { signal, incoming } = exchange;
     const { authorization } = incoming.headers;
-    if (name === 'session') return exchange.respond(await this.session(signal, authorization));
+    if (name === 'session') return exchange.respond(await this.session(signal, authorization, readOnlyReason));
     const body = (await exchange.body(BODY_BYTES_MAX[kind]))();
     exchange.isWriting = kind === 'write';
     const { value, events } = await this.#call({ name, body, signal, authorization });
@@ -72,16 +82,23 @@ export class Relay {
   };
 
   /** Asks a member for the session, and logs in first if that is needed. Rejects with a CallError. */
-  async session(signal: AbortSignal, authorization?: string): Promise<Session> {
-    const { security, isReadOnly } = this.#options;
+  async session(
+    signal: AbortSignal,
+    authorization?: string,
+    readOnlyReason: string | undefined = this.#readOnlyReason,
+  ): Promise<Session> {
+    const { security, environment } = this.#options;
     const { address, value } = await this.#call({ name: 'session', body: {}, signal, authorization });
     const session = value as Session;
     const isOwn = this.#credentials !== undefined && session.user !== undefined;
     return {
       ...session,
-      endpoint: `${security === undefined ? 'http' : 'https'}://${address}`,
+      ...(socketPathIn(address) === undefined && {
+        endpoint: `${security === undefined ? 'http' : 'https'}://${address}`,
+      }),
+      ...(environment && { environment }),
       ...(isOwn && { loginBy: 'host' }),
-      ...(isReadOnly === true && { isReadOnly, readOnlyReason: READ_ONLY }),
+      ...(readOnlyReason !== undefined && { isReadOnly: true, readOnlyReason }),
     };
   }
 
@@ -151,16 +168,19 @@ export class Relay {
       return true;
     };
     const headers = { 'quorate-ui': '1', ...(authorization !== undefined && { authorization }) };
-    const { security } = this.#options;
-    const request = { address, method: 'POST', path: `/ui/api/1/${name}`, headers, body, security, takeOver };
+    const request = { ...this.#target(address), method: 'POST', path: `/ui/api/1/${name}`, headers, body, takeOver };
     const response = await send({ ...request, signal: attempt.signal }).finally(() => {
       if (events === undefined) clearInterval(watchdog);
     });
     return { address, events, value: events === undefined ? valueOf(response.status, response.body) : undefined };
   }
 
+  #target(address: string): Pick<ClientRequest, 'address' | 'socketPath' | 'security'> {
+    return { address, socketPath: socketPathIn(address), security: this.#options.security };
+  }
+
   #watchdog(address: string, onSilent: () => void): NodeJS.Timeout {
-    const probe = { address, method: 'GET', path: '/version', security: this.#options.security };
+    const probe = { ...this.#target(address), method: 'GET', path: '/version' };
     return setInterval(() => void send({ ...probe, timeoutMs: PROBE_TIMEOUT_MS }).catch(onSilent), SILENCE_MS).unref();
   }
 }

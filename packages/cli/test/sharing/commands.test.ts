@@ -1,0 +1,98 @@
+/** Tests the commands and the web page on a shared directory. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { mkdirSync, readdirSync } from 'node:fs';
+import { createServer } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { open } from '@quorate/replica';
+import { expressPage, type PageOptions } from '@quorate/server/ui/mount';
+import { waitUntil } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { addUsers, PageClient } from '@quorate/testkit/servers/page-calls';
+import { EXIT } from '../../src/common/io.js';
+import type { SharedStore } from '../../src/sharing/types.js';
+import { Scene, textAt } from './support.js';
+
+const PAUSE = ['queue/change', { name: 'mail', change: 'pause' }] as const;
+
+async function mounted(t: TestContext, store: SharedStore, options?: PageOptions<unknown>): Promise<PageClient> {
+  const server = createServer(expressPage(store, options));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close().closeAllConnections());
+  return new PageClient(`http://127.0.0.1:${(server.address() as AddressInfo).port}/`);
+}
+
+test('commands take the directory or its socket, and say what they cannot do there', async (t) => {
+  const scene = new Scene(t);
+  const { dir } = scene;
+  const store = await scene.open();
+  await store.queue('mail').add(1);
+  for (const endpoint of [dir, `unix:${dir}`, `unix://${dir}/host/socket`, `./${path.relative('.', dir)}`]) {
+    assert.match((await quorate(['queue', 'list', '-e', endpoint])).out, /mail/, endpoint);
+  }
+  const env = { QUORATE_ENDPOINTS: dir, QUORATE_USER: 'anna', QUORATE_PASSWORD: 'for a server\n' };
+  assert.deepEqual(await quorate(['put', 'a', 'first'], env), { code: 0, out: 'created\n', err: '' });
+  assert.equal(await textAt(store, 'a'), 'first');
+  assert.match((await quorate(['history', 'a'], env)).out, /first/);
+  assert.match((await quorate(['status'], env)).out, /leader/);
+
+  const empty = path.join(scene.root, 'empty');
+  mkdirSync(empty);
+  for (const [words, code, message] of [
+    [['user', 'list', '-e', dir], EXIT.failed, /needs a server/],
+    [['member', 'remove', '1', '-e', dir], EXIT.failed, /needs a server/],
+    [['get', 'a', '-e', dir, '--user', 'anna:secret'], EXIT.usage, /takes no --user/],
+    [['get', 'a', '-e', dir, '-e', dir], EXIT.usage, /the only endpoint/],
+    [['get', 'a', '-e', `${dir}x`], EXIT.usage, /does not exist/],
+    [['get', 'a', '-e', process.execPath], EXIT.usage, /neither a shared data directory nor/],
+    [['get', 'a', '-e', empty], EXIT.unavailable, /no process has .* open/],
+  ] as const) {
+    const ran = await quorate(words);
+    assert.match(ran.err, message);
+    assert.equal(ran.code, code, ran.err);
+  }
+  assert.deepEqual(readdirSync(empty), []);
+});
+
+test('a command goes on at the next host, also in a directory with a long path', async (t) => {
+  const scene = new Scene(t);
+  const dir = path.join(scene.root, process.platform === 'linux' ? 'long'.repeat(30) : 'data');
+  const [host, guest] = [await scene.open({ dir }), await scene.open({ dir })];
+  const held = await guest.lock('report');
+  const ran = quorate(['lock', 'report', '-e', dir, '--', process.execPath, '-e', '']);
+  await waitUntil(async () => (await guest.kv.range({ prefix: 'report/' })).count === 2, 'the command to wait');
+  await host.close();
+  await held.release();
+  assert.equal((await ran).code, 0, (await ran).err);
+});
+
+test('a guest mounts the page, for those whom it admits, and outlasts the host', async (t) => {
+  const scene = new Scene(t);
+  const alone = await open({ dir: scene.dir });
+  await addUsers(alone);
+  await alone.close();
+  const [host, guest] = [await scene.open(), await scene.open()];
+  await guest.queue('mail').add(1);
+
+  // The directory's users must not open the page: the host would take every visitor for the owner.
+  const undecided = await mounted(t, guest);
+  assert.equal(await undecided.with({ 'x-forwarded-for': '192.0.2.1' }).outcome('session'), '403 permission-denied');
+  assert.equal(await undecided.outcome(...PAUSE), '403 read-only');
+  const reader = await mounted(t, guest, { authorize: () => 'read-only', name: 'shop' });
+  const { isReadOnly, environment } = await reader.call('session');
+  assert.deepEqual([isReadOnly, environment.name], [true, 'shop']);
+  assert.equal(await reader.outcome(...PAUSE), '403 read-only');
+
+  const page = await mounted(t, guest, { authorize: () => true });
+  const stream = await page.stream('stream');
+  await stream.next();
+  await host.close();
+  while ((await stream.next()) !== undefined);
+  await waitUntil(() => guest.isHost, 'the takeover');
+  await page.call(...PAUSE);
+  assert.equal((await guest.kv.range({ key: 'mail/.queue/paused' })).count, 1);
+  await guest.close();
+  assert.equal(await page.outcome('session'), '503 unavailable');
+});
