@@ -66,6 +66,8 @@ export async function withStore<Result>(
 }
 
 export function storeFailure(error: StoreError): CliFailure {
+  if (error instanceof ClientError && needsServer(error))
+    return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   return new CliFailure(exitCodeOf(error), withAdvice(error.message), { cause: error });
 }
 

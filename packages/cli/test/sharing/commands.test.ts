@@ -35,7 +35,7 @@ test('commands take the directory or its socket, and say what they cannot do the
   const env = { QUORATE_ENDPOINTS: dir, QUORATE_USER: 'anna', QUORATE_PASSWORD: 'for a server\n' };
   assert.deepEqual(await quorate(['put', 'a', 'first'], env), { code: 0, out: 'created\n', err: '' });
   assert.equal(await textAt(store, 'a'), 'first');
-  assert.match((await quorate(['history', 'a'], env)).out, /first/);
+  assert.match((await quorate(['history', 'a'], env)).out, /^\d+ +put/m);
   assert.match((await quorate(['status'], env)).out, /leader/);
 
   const empty = path.join(scene.root, 'empty');
