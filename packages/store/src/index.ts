@@ -34,7 +34,7 @@ export type { Platform } from './model/platform.js';
 export * from './model/types.js';
 export { isUnread, type LongAnswer, unreadRange } from './read/long-response.js';
 export { FEW_STEPS, nextSlice, type RangeInSlices, SLICE_STEPS, slicesThrough } from './read/range.js';
-export { AbortedRead, type RangeWalk } from './read/range-walk.js';
+export { AbortedRead, type RangeWalk, unlessUnder } from './read/range-walk.js';
 export type { StoreLoader } from './snapshot/loader.js';
 export type { FrozenStore, SnapshotChunks, StateHeader, StoreHash } from './snapshot/snapshot.js';
 export { StateCopy, StateSummary } from './snapshot/state-copy.js';

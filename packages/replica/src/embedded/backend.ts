@@ -33,6 +33,7 @@ import {
   rangeOf,
   StoreCodecError,
   type TxnOperation,
+  unlessUnder,
 } from '@quorate/store';
 import type { Result } from '../core/common/failure.js';
 import { resultsMaxOf } from '../core/common/options.js';
@@ -134,7 +135,7 @@ export class MemberBackend implements Backend {
 
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
     return this.#bounded(call, 'rejected', async () => {
-      const operation = rangeOperation(request);
+      const operation = unlessUnder(rangeOperation(request), keyOf(request.unlessUnder));
       await this.#catchUp(request.serializable === true ? 'serializable' : 'linearizable', {});
       this.reads.total += 1;
       this.#checkRead?.(operation);

@@ -7,7 +7,7 @@
  * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
  */
 import { unreachable } from '../bytes/bytes.js';
-import { KeyRanges } from '../keyspace/key-ranges.js';
+import { KeyRanges, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { slotRange } from '../keyspace/slots.js';
 import {
   type AuthErrorCode,
@@ -162,8 +162,12 @@ export class Judge {
         return (
           this.#covers(ranges.write, operation) && (!operation.returnPrevious || this.#covers(ranges.read, operation))
         );
-      case 'range':
-        return this.#covers(ranges.read, operation);
+      case 'range': {
+        const { unlessUnder } = operation;
+        const maySeeTwins =
+          unlessUnder === undefined || this.#covers(ranges.read, keyRangeOf(prefixInterval(unlessUnder)));
+        return maySeeTwins && this.#covers(ranges.read, operation);
+      }
       case 'txn': {
         const { compares, success, failure } = operation;
         const shared = checked ?? new Set<string>();

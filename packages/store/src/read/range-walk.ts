@@ -14,6 +14,7 @@ import { Cursor } from '../keyspace/cursor.js';
 import type { KeyHandle } from '../keyspace/key-table.js';
 import type { Reader } from '../keyspace/readers.js';
 import type { RecordReader } from '../keyspace/record.js';
+import { newestVersion } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue, RangeOperation } from '../model/types.js';
 import { countLatest, type ReadView } from './read-view.js';
@@ -21,6 +22,8 @@ import { Selection } from './selection.js';
 
 /** Maximum number of versions that one step skips while searching a key's history for the requested revision. */
 const VERSIONS_PER_STEP = 16;
+/** Work of finding one key from the root. */
+const LOOKUP_WORK = 3;
 /** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
 const DROPPED = undefined as never;
 
@@ -234,9 +237,22 @@ export class RangeWalk {
     this.#visited++;
     record.read(version);
     if (this.#hasFilters && !passesFilters(this.operation, record.modRevision, record.createRevision)) return false;
+    if (this.#hasFilters && this.#hasTwin(version)) return false;
     this.#passed++;
     this.#setVersion(version);
     return true;
+  }
+
+  /** Whether the filter `unlessUnder` leaves a key out. */
+  #hasTwin(version: Version): boolean {
+    const { key: prefix, unlessUnder: twinPrefix } = this.operation;
+    if (twinPrefix === undefined) return false;
+    const { versions } = this.record;
+    const key = versions.keys.text(versions.keyHandle(version));
+    if (!key.startsWith(prefix)) return false;
+    this.work += LOOKUP_WORK;
+    const twin = newestVersion(this.#view.root, versions, twinPrefix + key.slice(prefix.length));
+    return twin !== NO_VERSION && !isTombstone(twin);
   }
 
   /** Finds the current key's version at the requested revision. Returns undefined if the search must continue in the next step. */
@@ -267,12 +283,19 @@ export class RangeWalk {
   }
 }
 
+/** Adds the filter `unlessUnder` to a read that is no part of a transaction. A read of one key or of a past revision ignores it. */
+export function unlessUnder(operation: RangeOperation, prefix: Key): RangeOperation {
+  const isIgnored = prefix === '' || operation.rangeEnd === undefined || operation.revision > 0;
+  return isIgnored ? operation : { ...operation, unlessUnder: prefix };
+}
+
 function neverKept(): never {
   throw new Error('a range is read in one turn');
 }
 
 export function hasFilters(operation: RangeOperation): boolean {
   return (
+    operation.unlessUnder !== undefined ||
     operation.minModRevision !== 0 ||
     operation.maxModRevision !== 0 ||
     operation.minCreateRevision !== 0 ||

@@ -1,6 +1,8 @@
 /**
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
  * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
+ *
+ * Quorate leaves the delayed jobs out as it sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -9,6 +11,7 @@ import { textOf } from '../../arguments/values.js';
 import { idOf, octets } from '../../common/octets.js';
 import type { KeyValue, RangeResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
+import { Extension } from '../../store/extension.js';
 import { firstOf } from '../results.js';
 import { isTooLarge } from '../retry.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
@@ -48,10 +51,12 @@ export class Pages {
   readonly #size: number;
   readonly #call: CallOptions;
   readonly #revision: number;
+  readonly #filter: Extension;
   #getsMax = GETS_MAX;
 
   constructor(store: BasicStore, keys: QueueKeys, size: number, revision: number, call: CallOptions) {
     this.#store = store;
+    this.#filter = new Extension(store.clock);
     this.#keys = keys;
     this.#size = size;
     this.#revision = revision;
@@ -137,7 +142,12 @@ export class Pages {
         ? ({ sortTarget: 'CREATE', minCreateRevision: from, maxCreateRevision: to } as const)
         : ({ sortTarget: 'MOD', minModRevision: from, maxModRevision: to } as const);
     const range = prefixRange(octets(this.#prefixOf(priority)));
-    const { keyValues, more } = await this.#range({ ...range, ...order, sortOrder: 'ASCEND', limit });
+    const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
+    // The filter costs the store a lookup for each job, so it pays only if the delayed jobs could fill a page.
+    const delays = this.#keys.of('delays', '');
+    const undelayed = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: octets(delays) });
+    const filtered = (await this.#count(delays)) < this.#size ? undefined : await this.#filter.use(undelayed);
+    const { keyValues, more } = filtered ?? (await this.#range(request));
     return { found: keyValues.map(stateOf), more };
   }
 

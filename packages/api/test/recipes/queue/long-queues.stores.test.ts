@@ -1,6 +1,7 @@
 /** Tests the reads of a long queue, and what finished jobs leave behind, at every kind of store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Store } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { STORES } from '../../stores.js';
 import { shortenPages } from './short-pages.js';
@@ -16,6 +17,10 @@ for (const kind of STORES) {
     const later = await Promise.all(Array.from({ length: 70 }, () => queue.add(-1, { delayMs: 3_600_000 })));
     const jobs = Array.from({ length: 40 }, (_, job) => ({ job, priority: [0, -2, 0, 10][job % 4] ?? 0 }));
     for (const { job, priority } of jobs) await queue.add(job, { priority });
+    const unlessUnder = Buffer.from('app/q/delays/');
+    const request = { key: Buffer.from('app/q/jobs/'), rangeEnd: Buffer.from('app/q/jobs0'), unlessUnder };
+    const { keyValues } = await Store.backendOf(store).range(request, {});
+    assert.equal(keyValues.length, jobs.length + (kind.name.includes('etcd') ? later.length : 0));
     const started: number[] = [];
     void other.queue<number>('app/q').work(({ value }) => started.push(value));
     await waitUntil(() => started.length === jobs.length, 'the waiting jobs start');

@@ -4,6 +4,7 @@ import { type TestContext, test } from 'node:test';
 import { op, Store } from '@quorate/api';
 import { Backlog } from '@quorate/api/recipes/queue/backlog';
 import { testStore } from '@quorate/replica/test-store';
+import { waitUntil } from '@quorate/testkit';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';
 
 shortenPages();
@@ -28,20 +29,38 @@ function keysReadBy(t: TestContext, store: Store): () => number {
   return () => keys;
 }
 
-test('a worker reads the same number of keys before its first job, whatever the length of the queue', async (t) => {
-  const counts: number[] = [];
-  for (const jobs of [300, 3_000]) {
-    const store = testStore();
-    for (let job = 0; job < jobs; job += 1) {
-      await store.queue('q').add(job, { priority: (job % 3) - 1, delayMs: job % 5 === 0 ? 3_600_000 : 0 });
+const BACKLOGS: Readonly<Record<string, (job: number, jobs: number) => { priority?: number; delayMs: number }>> = {
+  'mixed jobs': (job) => ({ priority: (job % 3) - 1, delayMs: job % 5 === 0 ? 3_600_000 : 0 }),
+  'older delayed jobs': (job, jobs) => ({ delayMs: job < jobs / 2 ? 3_600_000 : 0 }),
+  'delayed jobs with a higher priority': (job, jobs) =>
+    job < jobs - 1 ? { priority: 5, delayMs: 3_600_000 } : { delayMs: 0 },
+};
+
+for (const [shape, optionsOf] of Object.entries(BACKLOGS)) {
+  test(`a worker reads the same number of keys before its first job, behind any number of ${shape}`, async (t) => {
+    const counts: number[] = [];
+    for (const jobs of [300, 1_500]) {
+      const store = testStore();
+      for (let job = 0; job < jobs; job += 1) await store.queue('q').add(job, optionsOf(job, jobs));
+      const worker = store.another();
+      const [keysRead, before] = [keysReadBy(t, worker), counts.length];
+      void worker.queue('q').work(() => new Promise(() => counts.push(keysRead())));
+      // The store sorts a long queue in slices, which take real time.
+      await waitUntil(() => store.clock.advance(10).then(() => counts.length > before), 'the first job');
     }
-    const worker = store.another();
-    const keysRead = keysReadBy(t, worker);
-    void worker.queue('q').work(() => new Promise(() => counts.push(keysRead())));
-    await store.clock.advance(10);
-  }
-  assert.ok(counts.length === 2 && counts[0] === counts[1] && (counts[0] ?? 0) < 100, counts.join());
-});
+    assert.ok(counts.length === 2 && counts[0] === counts[1] && (counts[0] ?? 0) < 100, counts.join());
+  });
+}
+
+/** Makes a store ignore the filter for delayed jobs, as etcd does. */
+function withoutFilter(t: TestContext, store: Store): Store {
+  const backend = Store.backendOf(store);
+  const range = backend.range.bind(backend);
+  t.mock.method(backend, 'range', (...[request, call]: Parameters<typeof range>) =>
+    range({ ...request, unlessUnder: undefined }, call),
+  );
+  return store;
+}
 
 test('a worker keeps few of the jobs that are added while it is busy', async (t) => {
   const { mock } = t.mock.method(Backlog.prototype, 'prune');
@@ -63,17 +82,18 @@ const SHAPES: Readonly<Record<string, (job: number, random: number) => { priorit
 };
 
 for (const [shape, optionsOf] of Object.entries(SHAPES)) {
-  for (const start of ['before', 'after']) {
-    test(`jobs with ${shape} start in order, if the worker starts ${start} they are added`, async () => {
+  for (const start of ['before', 'after', 'unaided after']) {
+    test(`jobs with ${shape} start in order, if the worker starts ${start} they are added`, async (t) => {
       const store = testStore();
       const queue = store.queue<number>('q');
       const started: number[] = [];
-      const work = (): void => void queue.work(({ value }) => started.push(value));
+      const worker = start === 'unaided after' ? withoutFilter(t, store.another()) : store;
+      const work = (): void => void worker.queue<number>('q').work(({ value }) => started.push(value));
       await queue.pause();
       if (start === 'before') work();
       const jobs = Array.from({ length: 200 }, (_, job) => ({ job, ...optionsOf(job, store.random()) }));
       for (const { job, ...options } of jobs) await queue.add(job, options);
-      if (start === 'after') work();
+      if (start !== 'before') work();
       await queue.resume();
       await store.clock.advance(1_000);
       const ranked = jobs.toSorted((one, other) => (other.priority ?? 0) - (one.priority ?? 0));
@@ -148,13 +168,12 @@ test('one transaction may add more jobs than a page holds, and more foreign keys
   await store.close();
 });
 
-test('a worker gets past many delayed jobs, although the history is compacted faster than it reads them', async () => {
+test('a worker gets past many delayed jobs, although the history is compacted faster than it reads them', async (t) => {
   const store = testStore();
   const queue = store.queue<number>('q');
   for (let job = 0; job < 190; job += 1) await queue.add(job, { delayMs: job < 150 ? 3_600_000 : 0 });
   const started: number[] = [];
-  void store
-    .another({ delayMs: 10 })
+  void withoutFilter(t, store.another({ delayMs: 10 }))
     .queue<number>('q')
     .work(({ value }) => started.push(value));
   for (let step = 0; step < 50; step += 1) {

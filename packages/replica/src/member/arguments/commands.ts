@@ -90,6 +90,8 @@ const OPERATIONS: Checks<AnyOperation> = {
     maxModRevision: anyInteger,
     minCreateRevision: anyInteger,
     maxCreateRevision: anyInteger,
+    // The log cannot hold this filter, so a command must not.
+    unlessUnder: () => undefined,
   },
   txn: {
     kind: kindIs('txn'),

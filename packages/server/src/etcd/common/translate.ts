@@ -38,6 +38,7 @@ import type {
   TxnResponse as StoreTxnResponse,
   TxnOperation,
 } from '@quorate/store';
+import { unlessUnder } from '@quorate/store';
 import { etcdFailure, invalidArgument } from './errors.js';
 import type { RpcFailure } from './service.js';
 
@@ -91,6 +92,11 @@ export function rangeOperation(request: RangeRequest): RangeOperation {
     minCreateRevision: safeInteger(request.minCreateRevision),
     maxCreateRevision: safeInteger(request.maxCreateRevision),
   };
+}
+
+/** Like rangeOperation(), for a read outside a transaction. */
+export function loneRangeOperation(request: RangeRequest): RangeOperation {
+  return unlessUnder(rangeOperation(request), keyOf(request.unlessUnder));
 }
 
 /** The value is not copied: the returned operation shares the request's buffer. */

@@ -6,7 +6,7 @@ import type { Budget } from '../../budget/budget.js';
 import { SMALL_BYTES } from '../../budget/unread.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { Served, UnaryHandler } from '../common/service.js';
-import { Refused, rangeOperation } from '../common/translate.js';
+import { loneRangeOperation, Refused, rangeOperation } from '../common/translate.js';
 
 const { Range, Txn } = SERVICES['etcdserverpb.KV'];
 /** Most steps through the store that finding the size of a response may take. */
@@ -42,7 +42,7 @@ export function budgeted(
 /** Returns the ranges of a call that consists of nothing else. */
 function readsOf(path: string, request: unknown): readonly RangeOperation[] | undefined {
   try {
-    if (path === Range.path) return [rangeOperation(request as RangeRequest)];
+    if (path === Range.path) return [loneRangeOperation(request as RangeRequest)];
     const { success, failure } = request as TxnRequest;
     if (success.length + failure.length > STEPS_MAX) return undefined;
     const ranges = [...success, ...failure].map(({ requestRange }) => requestRange);

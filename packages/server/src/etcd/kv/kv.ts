@@ -42,6 +42,7 @@ import { SortedLists, type SortReservation } from '../common/sorted-lists.js';
 import {
   deleteMessage,
   deleteOperation,
+  loneRangeOperation,
   putMessage,
   putOperation,
   Refused,
@@ -100,7 +101,7 @@ export class KvService {
   }
 
   #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
-    const operation = rangeOperation(request);
+    const operation = loneRangeOperation(request);
     this.#readWithBackpressure(request.serializable, reply, () => this.#answerRange(operation, reply));
   }
 

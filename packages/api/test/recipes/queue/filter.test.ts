@@ -1,0 +1,29 @@
+/** Tests the filter by which a store leaves delayed jobs out of a page. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Store } from '@quorate/api';
+import type { MessageInit, RangeRequest } from '@quorate/proto';
+import { testStoreIn } from '../../stores.js';
+
+async function keysOf(store: Store, prefix: string, more: MessageInit<RangeRequest> = {}): Promise<readonly string[]> {
+  const range = { key: Buffer.from('app/jobs/'), rangeEnd: Buffer.from('app/k'), unlessUnder: Buffer.from(prefix) };
+  const { keyValues } = await Store.backendOf(store).range({ ...range, ...more }, {});
+  return keyValues.map(({ key }) => key.toString());
+}
+
+test('the filter leaves out the keys whose twin exists now, before the limit applies', async () => {
+  const store = testStoreIn('plain');
+  for (const key of ['jobs/a', 'jobs/b', 'jobs/c', 'jobsxa', 'delays/a', 'delays/b'])
+    await store.kv.put(`app/${key}`, '');
+  const { revision } = await store.kv.delete('app/delays/b');
+  assert.deepEqual(await keysOf(store, 'app/delays/'), ['app/jobs/b', 'app/jobs/c', 'app/jobsxa']);
+  assert.deepEqual(await keysOf(store, 'app/delays/', { limit: 1 }), ['app/jobs/b']);
+  assert.equal((await keysOf(store, 'app/delays/', { revision })).length, 4);
+});
+
+test('the filter needs the permission to read its prefix', async () => {
+  const store = testStoreIn('with users');
+  await store.kv.put('app/jobs/a', '');
+  assert.deepEqual(await keysOf(store, 'app/delays/'), ['app/jobs/a']);
+  await assert.rejects(keysOf(store, 'quorate/'), { kind: 'denied' });
+});
