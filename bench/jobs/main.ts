@@ -2,10 +2,11 @@
  * Measures what a Node.js program gets from Quorate's client and recipes, beside Redis with its usual libraries.
  * docs/reference/benchmarks.md explains the method.
  *
- *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
+ *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--keys 1000000] [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
  *
  * --write     puts the tables into that page and the README, besides printing them
- * --seconds   the duration of each row's warm-up, and of its measurement
+ * --seconds   the duration of each run of a row, in its warm-up and in its measurement
+ * --keys      the number of keys in a row of memory
  * --before    adds a column for `connect()` and a member of another built checkout
  */
 import { execFile } from 'node:child_process';
@@ -20,6 +21,7 @@ import { positive } from '../etcd/options.js';
 import { table, withSections } from '../etcd/report.js';
 import { median, shown } from '../etcd/statistics.js';
 import { ROOT } from '../etcd/systems.js';
+import { MEMORY_ROWS } from './memory.js';
 import type { Rates, Target } from './program.js';
 import { programOf } from './quorate.js';
 import { libraryVersions, REDIS_SERVER, startRedis } from './redis.js';
@@ -33,6 +35,7 @@ const { values } = parseArgs({
     write: { type: 'boolean', default: false },
     rounds: { type: 'string', default: '3' },
     seconds: { type: 'string', default: '1' },
+    keys: { type: 'string', default: '1000000' },
     rows: { type: 'string' },
     systems: { type: 'string' },
     before: { type: 'string' },
@@ -44,7 +47,10 @@ if (values.write && (values.rows ?? values.systems ?? before) !== undefined) {
 }
 const rounds = Math.ceil(positive('rounds', values.rounds));
 const ms = positive('seconds', values.seconds) * 1000;
-const rows = matching('rows', Object.keys(ROWS));
+const keys = positive('keys', values.keys);
+const chosen = matching('rows', Object.keys({ ...ROWS, ...MEMORY_ROWS }));
+const rateRows = chosen.filter((row) => row in ROWS);
+const memoryRows = chosen.filter((row) => row in MEMORY_ROWS);
 
 function matching(option: 'rows' | 'systems', all: readonly string[]): readonly string[] {
   const found = all.filter((name) => new RegExp(values[option] ?? '').test(name));
@@ -52,9 +58,12 @@ function matching(option: 'rows' | 'systems', all: readonly string[]): readonly 
   return found;
 }
 
-async function run(target: Target): Promise<Rates> {
-  const task = JSON.stringify({ target, rows, ms });
-  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, task], { timeout: rows.length * ms * 60 });
+type Rows = readonly string[];
+
+async function run(rows: Rows, target: Target, pid?: number): Promise<Rates> {
+  const task = JSON.stringify({ target, rows, ms, keys, pid });
+  const timeout = Math.ceil(rows.length * ms * 200 + keys + 60_000);
+  const { stdout } = await promisify(execFile)(process.execPath, [PROGRAM, task], { timeout });
   return JSON.parse(stdout) as Rates;
 }
 
@@ -67,47 +76,65 @@ async function inDirectory(measure: (dir: string) => Promise<Rates>): Promise<Ra
   }
 }
 
-async function onRedis(dir: string): Promise<Rates> {
+async function onRedis(rows: Rows, dir: string): Promise<Rates> {
   const [port = 0] = await freePorts(1);
-  const stop = await startRedis(dir, port);
+  const { pid, stop } = await startRedis(dir, port);
   try {
-    return await run({ kind: 'redis', port });
+    return await run(rows, { kind: 'redis', port }, pid);
   } finally {
     await stop();
   }
 }
 
-async function onCluster(checkout: string, members: number): Promise<Rates> {
+async function onCluster(rows: Rows, checkout: string, members: number): Promise<Rates> {
   const servers = await EtcdServers.start({
     command: [process.execPath, programOf(checkout, 'quorate-etcd')],
     members,
   });
   try {
-    return await run({ kind: 'connect', checkout, endpoints: servers.endpoints.join(',') });
+    return await run(
+      rows,
+      { kind: 'connect', checkout, endpoints: servers.endpoints.join(',') },
+      servers.member(0).pid,
+    );
   } finally {
     await servers.stop();
   }
 }
 
-const SYSTEMS: Readonly<Record<string, () => Promise<Rates>>> = {
-  [REDIS]: () => inDirectory(onRedis),
-  ...(before !== undefined && { before: () => onCluster(before, 1) }),
-  '`connect()`': () => onCluster(ROOT, 1),
-  '`connect()`, three members': () => onCluster(ROOT, 3),
-  '`open()`': () => inDirectory((dir) => run({ kind: 'open', checkout: ROOT, dir })),
+const THREE = '`connect()`, three members';
+const SYSTEMS: Readonly<Record<string, (rows: Rows) => Promise<Rates>>> = {
+  [REDIS]: (rows) => inDirectory((dir) => onRedis(rows, dir)),
+  ...(before !== undefined && { before: (rows: Rows) => onCluster(rows, before, 1) }),
+  '`connect()`': (rows) => onCluster(rows, ROOT, 1),
+  [THREE]: (rows) => onCluster(rows, ROOT, 3),
+  '`open()`': (rows) => inDirectory((dir) => run(rows, { kind: 'open', checkout: ROOT, dir })),
 };
 const systems = matching('systems', Object.keys(SYSTEMS));
 
-const measured = new Map(systems.map((name) => [name, [] as Rates[]]));
-for (let round = 1; round <= rounds; round++) {
+function measure(name: string, rows: Rows, step: string): Promise<Rates> {
+  console.error(`${Math.round(performance.now() / 1000)} s: ${name}, ${step}`);
+  return (SYSTEMS[name] as (rows: Rows) => Promise<Rates>)(rows);
+}
+
+/** The results of each round, by system. */
+type Measured = ReadonlyMap<string, Rates[]>;
+
+const speed: Measured = new Map(systems.map((name) => [name, []]));
+for (let round = 1; round <= rounds && rateRows.length > 0; round++) {
   for (const name of round % 2 === 1 ? systems : systems.toReversed()) {
-    console.error(`${Math.round(performance.now() / 1000)} s: ${name}, round ${round}`);
-    measured.get(name)?.push(await (SYSTEMS[name] as () => Promise<Rates>)());
+    speed.get(name)?.push(await measure(name, rateRows, `round ${round}`));
   }
 }
 
+// Each of three members holds all keys, so one member says it all. Each row needs a new server, which has no freed memory to use again.
+const memory: Measured = new Map(systems.filter((name) => name !== THREE).map((name) => [name, [{}]]));
+for (const [name, [bytes = {}]] of memory) {
+  for (const row of memoryRows) Object.assign(bytes, await measure(name, [row], row));
+}
+
 /** The first system is the one that the others are compared with, round by round. */
-function cellsOf(row: string, withRatios: boolean): string[] {
+function cellsOf(measured: Measured, row: string, withRatios: boolean): string[] {
   const columns = [...measured.values()].map((all) => all.map((rates) => rates[row] ?? Number.NaN));
   return columns.map((rates, column) => {
     const ratio = median(rates.map((rate, round) => rate / (columns[0]?.[round] ?? Number.NaN)));
@@ -115,10 +142,11 @@ function cellsOf(row: string, withRatios: boolean): string[] {
   });
 }
 
-function tableOf(withRatios: boolean): string {
+function tableOf(title: string, measured: Measured, rows: Rows, withRatios: boolean): string {
+  if (rows.length === 0) return '';
   return table(
-    ['calls per second', ...systems],
-    rows.map((row) => [row].concat(cellsOf(row, withRatios))),
+    [title, ...measured.keys()],
+    rows.map((row) => [row].concat(cellsOf(measured, row, withRatios))),
   );
 }
 
@@ -128,9 +156,11 @@ function setup(): string {
   return `${machine()}. Quorate ${version}, Node.js ${process.versions.node}, ${redis}, ${today()}.`;
 }
 
-console.log(tableOf(true));
+const ratesTable = (withRatios: boolean): string => tableOf('calls per second', speed, rateRows, withRatios);
+const tables = `${ratesTable(true)}\n\n${tableOf('bytes of memory for', memory, memoryRows, true)}`.trim();
+console.log(tables);
 if (values.write) {
-  const texts = { 'README.md': tableOf(false), 'docs/reference/benchmarks.md': `${setup()}\n\n${tableOf(true)}` };
+  const texts = { 'README.md': ratesTable(false), 'docs/reference/benchmarks.md': `${setup()}\n\n${tables}` };
   for (const [page, jobs] of Object.entries(texts)) {
     const file = path.join(ROOT, page);
     writeFileSync(file, withSections(readFileSync(file, 'utf8'), { jobs }));

@@ -1,7 +1,8 @@
 /** The measured program. main.ts starts one for each system and round, so that no system inherits another's heap or compiled code. */
+import { bytesPerKey, MEMORY_ROWS } from './memory.js';
 import { connected, embedded } from './quorate.js';
 import { redis } from './redis.js';
-import { type Jobs, ROWS } from './rows.js';
+import { type Jobs, ROWS, steadyRate } from './rows.js';
 
 export type Target =
   | { readonly kind: 'redis'; readonly port: number }
@@ -12,9 +13,13 @@ export interface Task {
   readonly target: Target;
   readonly rows: readonly string[];
   readonly ms: number;
+  /** Number of keys in a row of memory. */
+  readonly keys: number;
+  /** The process whose memory counts. Default: the program. */
+  readonly pid: number | undefined;
 }
 
-/** Calls per second, by row. */
+/** Calls per second, or bytes per key, by row. */
 export type Rates = Record<string, number>;
 
 async function jobsOf(target: Target): Promise<Jobs> {
@@ -24,12 +29,13 @@ async function jobsOf(target: Target): Promise<Jobs> {
     : connected(target.checkout, target.endpoints));
 }
 
-const { target, rows, ms } = JSON.parse(process.argv[2] ?? '') as Task;
+const { target, rows, ms, keys, pid = process.pid } = JSON.parse(process.argv[2] ?? '') as Task;
 const jobs = await jobsOf(target);
 const rates: Rates = {};
 for (const [index, [row, measure]] of Object.entries(ROWS).entries()) {
-  if (!rows.includes(row)) continue;
-  await measure(jobs, `warm-up-${index}`, ms);
-  rates[row] = await measure(jobs, `row-${index}`, ms);
+  if (rows.includes(row)) rates[row] = await steadyRate((turn) => measure(jobs, `row-${index}-${turn}`, ms));
+}
+for (const [row, call] of Object.entries(MEMORY_ROWS)) {
+  if (rows.includes(row)) rates[row] = await bytesPerKey(jobs[call], pid, keys);
 }
 process.stdout.write(JSON.stringify(rates), () => process.exit(0));

@@ -25,6 +25,7 @@ export async function connected(checkout: string, endpoints: string): Promise<Jo
 function jobsOn(store: Store): Jobs {
   return {
     read: (key) => store.kv.get(key),
+    put: (key) => store.kv.put(key, JSON.stringify(PAYLOAD)),
     write: (key) => store.kv.put(key, JSON.stringify(PAYLOAD), { ttlMs: TTL_MS }),
     lockAndRelease: (name) => store.lock(name, () => {}),
     limit: (name, count) => store.rateLimit(name, { count, perMs: WINDOW_MS }),

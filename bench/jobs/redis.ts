@@ -43,8 +43,8 @@ export function libraryVersions(): string {
     .join(', ');
 }
 
-/** Starts a server that syncs every write, as a member does. Resolves with a function that stops it. */
-export async function startRedis(dir: string, port: number): Promise<() => Promise<void>> {
+/** Starts a server that syncs every write, as a member does. */
+export async function startRedis(dir: string, port: number): Promise<{ readonly pid: number; stop(): Promise<void> }> {
   const settings = { bind: '127.0.0.1', port, dir, save: '', appendonly: 'yes', appendfsync: 'always' };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const server = spawn(REDIS_SERVER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });
@@ -57,10 +57,11 @@ export async function startRedis(dir: string, port: number): Promise<() => Promi
       if (log.includes('Ready to accept')) resolve();
     });
   });
-  return async () => {
+  const stop = async (): Promise<void> => {
     server.kill('SIGKILL');
     await exited;
   };
+  return { pid: server.pid ?? 0, stop };
 }
 
 export function redis(port: number): Jobs {
@@ -72,6 +73,7 @@ export function redis(port: number): Jobs {
   const limiters: Record<number, Limiter> = {};
   return {
     read: (key) => client.get(key),
+    put: (key) => client.set(key, JSON.stringify(PAYLOAD)),
     write: (key) => client.set(key, JSON.stringify(PAYLOAD), 'PX', TTL_MS),
     lockAndRelease: async (name) => await (await locks.lock(name, 10_000)).unlock(),
     limit(name, points) {

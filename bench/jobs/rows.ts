@@ -10,6 +10,8 @@ export interface JobQueue {
 /** The calls of one system, through the libraries that its users would choose. */
 export interface Jobs {
   read(key: string): Promise<unknown>;
+  put(key: string): Promise<unknown>;
+  /** Like put(), with a time to live. */
   write(key: string): Promise<unknown>;
   lockAndRelease(name: string): Promise<unknown>;
   /** Resolves whether the call is allowed or refused. */
@@ -67,6 +69,7 @@ export const ROWS: Readonly<Record<string, Measure>> = {
     await jobs.write(name);
     return await rate(64, ms, () => jobs.read(name));
   },
+  'write, 64 at once': (jobs, name, ms) => rate(64, ms, (_, n) => jobs.put(`${name}/${n}`)),
   'write with a time to live, 64 at once': (jobs, name, ms) => rate(64, ms, (_, n) => jobs.write(`${name}/${n}`)),
   'lock and release, alone': (jobs, name, ms) => rate(1, ms, () => jobs.lockAndRelease(name)),
   'lock and release, 64 names': (jobs, name, ms) => rate(64, ms, (caller) => jobs.lockAndRelease(`${name}-${caller}`)),
@@ -77,3 +80,18 @@ export const ROWS: Readonly<Record<string, Measure>> = {
   'work jobs, one at a time': working(1, 1),
   'work jobs, 64 at once': working(64, 5),
 };
+
+const WARM_UPS_MAX = 8;
+/** A run that beats the best before it by a smaller factor shows that the rate has stopped rising. */
+const STEADY = 1.05;
+
+/** Runs a row until its rate is steady, and returns the rate of one more run. A run that ended the warm-up would be biased towards slow. */
+export async function steadyRate(run: (turn: number) => Promise<number>): Promise<number> {
+  let [best, turn] = [0, 0];
+  while (turn < WARM_UPS_MAX) {
+    const found = await run(turn++);
+    if (found < STEADY * best) break;
+    best = found;
+  }
+  return await run(turn);
+}
