@@ -1,5 +1,7 @@
 /** `quorate ls`, `get --prefix`, `watch` and `export`: many keys at once. */
+
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common/printable';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
@@ -88,6 +90,8 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
   });
 }
 
+const { LeaseTimeToLive } = SERVICES['etcdserverpb.Lease'];
+
 /** Number of keys whose leases are looked up concurrently. */
 const LOOKUPS_MAX = 64;
 
@@ -99,13 +103,18 @@ async function* withExpiry(
 ): AsyncGenerator<Entry> {
   const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
     const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);
-    const times = new Map(await Promise.all(ids.map(async (id) => [id, await store.leases.timeToLive(id)] as const)));
+    const times = new Map(
+      await Promise.all(
+        ids.map(async (id) => [id, await store.client.call(LeaseTimeToLive, { ID: id, ofKey: true })] as const),
+      ),
+    );
     return keyValues.flatMap(({ key, value, lease }): Entry | [] => {
       const time = times.get(lease);
       if (time === undefined) return { key, value };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
-      const seconds = Math.min(time.remainingSeconds + 1, time.grantedSeconds);
-      if (seconds > 0) return { key, value, lease, ttlMs: 1000 * seconds };
+      const seconds = Math.min(time.TTL + 1, time.grantedTTL);
+      // An import grants each lease that it finds, and granted leases are limited to a million. A key's own lease needs no id.
+      if (seconds > 0) return { key, value, ...(!time.ofKey && { lease }), ttlMs: 1000 * seconds };
       omitted.count += 1;
       return [];
     });

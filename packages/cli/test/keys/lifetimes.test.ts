@@ -62,6 +62,8 @@ testModes('export and import keep leases and their remaining time', async (t, mo
     await source.kv.put('session', '', { ttlMs: 900_000 });
     await source.lock('job', { ttlMs: 900_000 });
     const { out } = await quorate(['export', '-e', from.address]);
+    // Only the lock's lease is granted again, because granted leases are limited to a million.
+    assert.deepEqual(out.match(/"key":"[a-z]+(?=.*"lease")/g), ['"key":"job']);
     for (const [{ address }, store] of [
       [to, target],
       [from, source],

@@ -98,7 +98,7 @@ export class LeaseService {
     });
   }
 
-  #timeLeft({ ID, keys: withKeys }: LeaseTimeToLiveRequest): LeaseTimeToLiveResponse {
+  #timeLeft({ ID, keys: withKeys, ofKey }: LeaseTimeToLiveRequest): LeaseTimeToLiveResponse {
     const { door, headers } = this.#owner;
     const header = headers.now();
     const lease = door.store().lease(ID);
@@ -106,9 +106,16 @@ export class LeaseService {
     // (renewals.ts).
     const leftMs = Math.min((lease?.deadlineMs ?? 0) - door.timeMs(), 1000 * (lease?.ttlSeconds ?? 0));
     // Report an expired lease as missing, even if it has not been revoked yet [E30].
-    if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [] };
+    if (lease === undefined || leftMs <= 0) return { header, ID, TTL: -1, grantedTTL: 0, keys: [], ofKey: false };
     const keys = withKeys ? door.store().leaseKeys(ID).map(keyBytes) : [];
-    return { header, ID, TTL: Math.floor(leftMs / 1000), grantedTTL: lease.ttlSeconds, keys };
+    return {
+      header,
+      ID,
+      TTL: Math.floor(leftMs / 1000),
+      grantedTTL: lease.ttlSeconds,
+      keys,
+      ofKey: ofKey && lease.ttlMs !== undefined,
+    };
   }
 
   #leases({ users }: LeaseLeasesRequest, reply: Reply<LeaseLeasesResponse>): void {
