@@ -12,7 +12,7 @@ const DIGITS = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/
 /** Reads the numbers of a segment. Each digit has five bits and a flag for more digits, and a number's lowest bit is its sign. */
 function numbersOf(segment: string): readonly number[] {
   return Array.from(segment.match(/[g-z\d+/]*[A-Za-f]/g) ?? [], (digits) => {
-    const bits = [...digits].reduceRight((sum, digit) => 32 * sum + (DIGITS.indexOf(digit) % 32), 0);
+    const bits = digits.split('').reduceRight((sum, digit) => 32 * sum + (DIGITS.indexOf(digit) % 32), 0);
     return bits % 2 === 0 ? bits / 2 : (1 - bits) / 2;
   });
 }

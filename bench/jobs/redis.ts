@@ -44,7 +44,10 @@ export function libraryVersions(): string {
 }
 
 /** Starts a server that syncs every write, as a member does. */
-export async function startRedis(dir: string, port: number): Promise<{ readonly pid: number; stop(): Promise<void> }> {
+export async function startRedis(
+  dir: string,
+  port: number,
+): Promise<{ readonly pid: number; readonly stop: () => Promise<void> }> {
   const settings = { bind: '127.0.0.1', port, dir, save: '', appendonly: 'yes', appendfsync: 'always' };
   const flags = Object.entries(settings).flatMap(([name, value]) => [`--${name}`, String(value)]);
   const server = spawn(REDIS_SERVER, flags, { stdio: ['ignore', 'pipe', 'inherit'] });

@@ -12,7 +12,7 @@ async function drain(items: AsyncIterable<unknown>): Promise<void> {
 async function failureOf(name: string, call: () => Promise<unknown>): Promise<StoreError> {
   const caller = { [name]: async () => void (await call()) }[name] as () => Promise<void>;
   const error: unknown = await caller().catch((thrown: unknown) => thrown);
-  assert.ok(error instanceof StoreError, `${name} gave ${error}`);
+  assert.ok(error instanceof StoreError, `${name} gave ${String(error)}`);
   assert.ok(error.stack?.includes(name), error.stack);
   return error;
 }
