@@ -29,8 +29,9 @@ for (const debug of ['false', 'true']) {
   });
 }
 
+const openMember = (): Promise<never> => Promise.reject(new Error('my own'));
+
 test('startServer() uses the modules that it is given', async () => {
-  const openMember = (): Promise<never> => Promise.reject(new Error('my own'));
   await assert.rejects(startServer(await configOf({ raftStoreDir: 'unused' }), { openMember }), /my own/);
 });
 
