@@ -138,7 +138,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     return await queues(this, options);
   }
 
-  /** Allows `count` calls in any `perMs` milliseconds, counted over all processes. */
+  /** Allows `count` calls in `perMs` milliseconds, counted over all processes. Prefer `algorithm: 'token-bucket'`, whose size is constant. */
   async rateLimit(name: string, options: RateLimitOptions): Promise<RateLimitResult> {
     return await rateLimit(this, name, options);
   }

@@ -1,7 +1,10 @@
 /**
- * Rate limits: at most `count` calls in any `perMs` milliseconds, across all processes.
+ * Rate limits: `count` calls in `perMs` milliseconds, across all processes.
  *
- * There are `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's value is
+ * A token bucket is one key, which the store updates, from cluster version 7 on (take-token.ts in @quorate/store). Elsewhere the sliding
+ * window stands in for it: a client has no clock that it could trust, and the window allows no calls that a bucket would refuse.
+ *
+ * A sliding window has `count` slots. Each allowed call occupies a slot by writing a key, which the store deletes after `perMs`. The key's value is
  * its TTL in milliseconds. Because the store does the timing, the clocks of the processes do not matter. Unlike a fixed-window limit, this
  * one allows no burst at a window boundary.
  *
@@ -22,10 +25,15 @@ import { Extension } from '../store/extension.js';
 import { op, when } from '../store/operations.js';
 
 export interface RateLimitOptions extends CallOptions {
-  /** Maximum number of calls in any window of `perMs` milliseconds. */
+  /** Number of calls in `perMs` milliseconds, and the largest burst. */
   readonly count: number;
-  /** Length of the window in milliseconds. Rounded up to seconds on etcd. */
+  /** Length of the window, or the time in which an empty bucket fills, in milliseconds. Rounded up to seconds on etcd. */
   readonly perMs: number;
+  /**
+   * `token-bucket` keeps one key for each name, and gives back one call every `perMs / count` milliseconds. `sliding-window` keeps a key for
+   * each allowed call, and allows at most `count` calls in any window. Default: `sliding-window`.
+   */
+  readonly algorithm?: 'sliding-window' | 'token-bucket';
 }
 
 export interface RateLimitResult {
@@ -38,6 +46,8 @@ export interface RateLimitResult {
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
+/** The last part of a bucket's key, where a slot has its number. */
+const BUCKET = 'bucket';
 /**
  * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further slots are only
  * counted, unless the check turns out to need them all.
@@ -50,44 +60,62 @@ const LISTED_MAX = 64;
 const SPARSE = 0.75;
 
 const NO_ROOM =
-  'rate limits keep a key for each allowed call, and may take half of the room that other data leaves; lower count and perMs together, or raise the quota';
+  "rate limits may take half of the room that other data leaves, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
+const NO_ROOM_FOR_BUCKET = 'rate limits may take half of the room that other data leaves; use fewer names, or raise the quota';
 
-const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1) };
+const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1), algorithm: checks.oneOf('sliding-window', 'token-bucket') };
 
-const EXTENSIONS = new WeakMap<BasicStore, Extension>();
+type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
+
+const EXTENSIONS: Record<Change, WeakMap<BasicStore, Extension>> = { TAKE_SLOT: new WeakMap(), TAKE_TOKEN: new WeakMap() };
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
-  const { count: given, perMs, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
+  const { count: given, perMs, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
   const count = RATE_LIMIT.count('count', given);
   const ttlMs = Math.ceil(RATE_LIMIT.perMs('perMs', perMs));
   const left = budget(store.clock, call);
   const prefix = `${PREFIX}${checks.name('name', name)}/`;
-  let extension = EXTENSIONS.get(store);
+  const isBucket = algorithm === 'token-bucket';
+  try {
+    if (isBucket) {
+      const result = await checkThere(store, 'TAKE_TOKEN', `${prefix}${BUCKET}`, count, ttlMs, call);
+      if (result !== undefined) return result;
+    }
+    const result = await checkThere(store, 'TAKE_SLOT', prefix, count, ttlMs, left()).catch(unlessFull);
+    return result ?? (await checkHere(store, prefix, count, ttlMs, left));
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.code !== 'no-space') throw error;
+    const advice = isBucket ? NO_ROOM_FOR_BUCKET : NO_ROOM;
+    throw new StoreError(error.code, error.outcome, `${error.message}: ${advice}`, { cause: error });
+  }
+}
+
+/** A full store of an older release rejects every put, but a read can still tell that the limit is reached. */
+function unlessFull(error: unknown): undefined {
+  if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
+}
+
+/** Lets the store check a limit in one request. Returns undefined if the store lacks this kind of check. */
+async function checkThere(
+  store: BasicStore,
+  change: Change,
+  key: string,
+  count: number,
+  ttlMs: number,
+  call: CallOptions,
+): Promise<RateLimitResult | undefined> {
+  let extension = EXTENSIONS[change].get(store);
   if (extension === undefined) {
     extension = new Extension(store.clock);
-    EXTENSIONS.set(store, extension);
+    EXTENSIONS[change].set(store, extension);
   }
   // `lease` and `ignoreLease` exclude each other, so that etcd refuses the put instead of ignoring `change`.
-  const requestPut = {
-    key: octets(prefix),
-    value: octets(String(count)),
-    change: 'TAKE_SLOT',
-    ttlMs,
-    lease: 1n,
-    ignoreLease: true,
-  } as const;
-  try {
-    const transaction = { compare: [], success: [{ requestPut }], failure: [] };
-    const taken = (await extension.use(() => BasicStore.writesOf(store).run(transaction, call)))?.results[0];
-    if (taken?.kind === 'put' && taken.value !== undefined) {
-      const answer = numberIn(taken.value);
-      return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
-    }
-  } catch (error) {
-    // A full store rejects every put, but a read can still tell that the limit is reached.
-    if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
-  }
-  return await checkHere(store, prefix, count, ttlMs, left);
+  const requestPut = { key: octets(key), value: octets(String(count)), change, ttlMs, lease: 1n, ignoreLease: true };
+  const transaction = { compare: [], success: [{ requestPut }], failure: [] };
+  const taken = (await extension.use(() => BasicStore.writesOf(store).run(transaction, call)))?.results[0];
+  if (taken?.kind !== 'put' || taken.value === undefined) return undefined;
+  const answer = numberIn(taken.value);
+  return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
 }
 
 /** Checks a limit with etcd's own requests. The cost grows with the number of occupied slots and of callers. */
@@ -146,9 +174,6 @@ async function take(store: BasicStore, key: string, ttlMs: number, call: CallOpt
       .commit(call);
     return succeeded;
   } catch (error) {
-    if (error instanceof StoreError && error.code === 'no-space') {
-      throw new StoreError(error.code, error.outcome, `${error.message}: ${NO_ROOM}`, { cause: error });
-    }
     // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can expire before the put
     // arrives.
     if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;

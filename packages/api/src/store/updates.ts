@@ -42,7 +42,7 @@ export interface Note {
 function isExtended({ requestPut, requestTxn }: Operation): boolean {
   if (requestTxn !== undefined) return hasExtensions(requestTxn);
   // A rate limit has a fallback of its own (recipes/rate-limit.ts).
-  if (requestPut?.change === 'TAKE_SLOT') return false;
+  if (requestPut?.change === 'TAKE_SLOT' || requestPut?.change === 'TAKE_TOKEN') return false;
   return requestPut?.change !== undefined || requestPut?.ttlMs !== undefined;
 }
 

@@ -29,10 +29,12 @@ export function updateOf(
   { change = 'SET', ttlMs = 0, value = new Uint8Array(0) }: MessageInit<PutRequest>,
   newLeaseId: () => LeaseId = randomLeaseId,
 ): Pick<PutOperation, 'lease' | 'ignoreLease' | 'update'> | undefined {
-  if (change === 'TAKE_SLOT') {
-    const slots = numberIn(value);
-    if (!(Number.isSafeInteger(slots) && slots > 0 && ttlMs > 0)) return undefined;
-    return { lease: newLeaseId(), ignoreLease: false, update: { computation: undefined, ttlMs, slots } };
+  if (change === 'TAKE_SLOT' || change === 'TAKE_TOKEN') {
+    const count = numberIn(value);
+    if (!(Number.isSafeInteger(count) && count > 0 && ttlMs > 0)) return undefined;
+    const computation = undefined;
+    const update = change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
+    return { lease: newLeaseId(), ignoreLease: false, update };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId();

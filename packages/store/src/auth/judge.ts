@@ -18,7 +18,7 @@ import {
   SYSTEM,
   type User,
 } from '../model/auth-types.js';
-import type { Command, KeyRange, LeaseId, LeaseKeys, Operation, RangeOperation } from '../model/types.js';
+import { type Command, checksLimit, type KeyRange, type LeaseId, type LeaseKeys, type Operation, type RangeOperation } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
 import { hasOnlyMarkers, mayHaveMarkers, mirrorsAt, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
@@ -148,10 +148,9 @@ export class Judge {
     switch (operation.kind) {
       case 'put': {
         const { key, lease, returnPrevious, update } = operation;
-        const isLimit = update?.slots !== undefined;
-        const at = isLimit ? slotRange(key) : { key, rangeEnd: undefined };
+        const at = update?.slots === undefined ? { key, rangeEnd: undefined } : slotRange(key);
         // A put that computes its value (such as an increment) needs read permission as well, because the response reveals the new value.
-        const reads = returnPrevious || isLimit || update?.computation !== undefined;
+        const reads = returnPrevious || checksLimit(update) || update?.computation !== undefined;
         return (
           this.#covers(ranges.write, at) &&
           (!reads || this.#covers(ranges.read, at)) &&

@@ -46,7 +46,7 @@ import {
   operationBytesMax,
   readCommandOperation,
   readFlags,
-  takesSlot,
+  takes,
   writeTopOperation,
 } from './operation.js';
 
@@ -71,12 +71,12 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 const TICKET_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author, ticket }: Command): number {
-  if (ticket !== undefined) return SEVENTH_VERSION;
+  if (ticket !== undefined || takes('tokens', operation)) return SEVENTH_VERSION;
   if (usesReserve(operation)) return FIFTH_VERSION;
   if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SIXTH_VERSION;
   if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
   if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
-  if (takesSlot(operation)) return FIFTH_VERSION;
+  if (takes('slots', operation)) return FIFTH_VERSION;
   if (author !== undefined || extentOf(operation) !== 'plain') return THIRD_VERSION;
   return operation.kind === 'raise-revision' ? SECOND_VERSION : COMMAND_FORMAT_VERSION;
 }

@@ -2,7 +2,7 @@
  * Operations on keys as bytes: a part of the command format (codec/command.ts).
  *
  *     put      kind u8 | flags u8 | key | value | lease int64, if LEASE | if UPDATE: computation u8, 0 for none | time to live varint
- *              | number of slots varint, if the computation is TAKE_SLOT
+ *              | number of slots or tokens varint, if the computation is TAKE_SLOT or TAKE_TOKEN
  *     delete   kind u8 | flags u8 | key | rangeEnd, if RANGE_END
  *     range    kind u8 | flags u8 | key | rangeEnd, if RANGE_END | sort u8 | six signed integers, if BOUNDS
  *     txn      kind u8 | three counts | compares | operations of success | operations of failure
@@ -27,6 +27,7 @@ import { NO_BYTES } from '../keyspace/record.js';
 import {
   type Command,
   type CompactOperation,
+  checksLimit,
   type Compare,
   type CompareResult,
   type DeleteOperation,
@@ -68,8 +69,9 @@ const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
 /** The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
-/** The code that takes the place of a computation in a check of a rate limit. */
+/** The codes that take the place of a computation in a check of a rate limit. */
 const TAKE_SLOT = 4;
+const TAKE_TOKEN = 5;
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
 /** Maximum encoded size of an operation, excluding its keys and values. */
@@ -115,7 +117,7 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
 function putBytes({ key, value, lease, update }: PutOperation): number {
   const leaseBytes =
     (lease === NO_LEASE ? 0 : INT64_BYTES) +
-    (update === undefined ? 0 : 1 + (update.slots === undefined ? 1 : 2) * VARINT_BYTES_MAX);
+    (update === undefined ? 0 : 1 + (checksLimit(update) ? 2 : 1) * VARINT_BYTES_MAX);
   const valueBytes = lengthOf(value);
   return 2 + varintBytes(key.length) + key.length + varintBytes(valueBytes) + valueBytes + leaseBytes;
 }
@@ -174,17 +176,21 @@ function writePut(writer: ByteWriter, operation: PutOperation): void {
   if (lease !== NO_LEASE) writer.int64(lease);
   if (update === undefined) return;
   checkUpdate(operation, update);
-  const { computation, ttlMs, slots } = update;
-  if (slots !== undefined) writer.byte(TAKE_SLOT);
+  const { computation, ttlMs, slots, tokens } = update;
+  const count = slots ?? tokens;
+  if (count !== undefined) writer.byte(slots === undefined ? TAKE_TOKEN : TAKE_SLOT);
   else writer.byte(computation === undefined ? 0 : 1 + codeOf(COMPUTATIONS, computation, 'the computation'));
   writer.varint(ttlMs);
-  if (slots !== undefined) writer.varint(slots);
+  if (count !== undefined) writer.varint(count);
 }
 
 function checkUpdate(
   { lease, ignoreValue, ignoreLease }: PutOperation,
-  { computation, ttlMs, slots }: PutUpdate,
+  { computation, ttlMs, slots, tokens }: PutUpdate,
 ): void {
+  if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
+    throw new StoreCodecError('a bucket has at least one token and no slots, and computes no value');
+  }
   if (slots !== undefined && (slots === 0 || computation !== undefined)) {
     throw new StoreCodecError('a rate limit has at least one slot, and computes no value');
   }
@@ -314,9 +320,11 @@ function readPut(reader: FieldReader): PutOperation {
 function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation {
   const code = reader.byte();
   const computation = COMPUTATIONS[code - 1];
-  if (code > TAKE_SLOT) throw new StoreCodecError(`unknown computation ${code}`);
+  if (code > TAKE_TOKEN) throw new StoreCodecError(`unknown computation ${code}`);
   const ttlMs = reader.varint();
-  const update = code === TAKE_SLOT ? { computation, ttlMs, slots: reader.varint() } : { computation, ttlMs };
+  let update: PutUpdate = { computation, ttlMs };
+  if (code === TAKE_SLOT) update = { computation, ttlMs, slots: reader.varint() };
+  if (code === TAKE_TOKEN) update = { computation, ttlMs, tokens: reader.varint() };
   checkUpdate(operation, update);
   // A literal is several times faster than a spread that adds a field.
   const { key, value, lease, returnPrevious, ignoreValue, ignoreLease } = operation;
@@ -342,10 +350,11 @@ export function extentOf(operation: Command['operation'] | RangeOperation): Exte
   return operation.failure.reduce(widened, operation.success.reduce(widened, PLAIN));
 }
 
-/** Whether the operation checks a rate limit in any branch. */
-export function takesSlot(operation: Command['operation'] | RangeOperation): boolean {
-  if (operation.kind === 'put') return operation.update?.slots !== undefined;
-  return operation.kind === 'txn' && (operation.success.some(takesSlot) || operation.failure.some(takesSlot));
+/** Whether the operation checks a rate limit of this kind in any branch. */
+export function takes(what: 'slots' | 'tokens', operation: Command['operation'] | RangeOperation): boolean {
+  if (operation.kind === 'put') return operation.update?.[what] !== undefined;
+  if (operation.kind !== 'txn') return false;
+  return operation.success.some((one) => takes(what, one)) || operation.failure.some((one) => takes(what, one));
 }
 
 function widened(extent: Extent, operation: Operation): Extent {

@@ -63,6 +63,16 @@ export interface PutUpdate {
    * if there is one. Requires a TTL, no `computation`, and cluster version 5.
    */
   readonly slots?: number | undefined;
+  /**
+   * Makes the put a check of the token bucket at `key`, which holds this many tokens and refills in `ttlMs`. Requires a TTL, neither
+   * `computation` nor `slots`, and cluster version 7.
+   */
+  readonly tokens?: number | undefined;
+}
+
+/** Whether a put with this update checks a rate limit. */
+export function checksLimit(update: PutUpdate | undefined): boolean {
+  return update !== undefined && (update.slots !== undefined || update.tokens !== undefined);
 }
 
 export interface PutOperation {
@@ -281,7 +291,7 @@ export interface PutResponse {
   readonly kind: 'put';
   readonly revision: number;
   readonly previous: KeyValue | undefined;
-  /** The new value, if the store computed it. For a check of a rate limit: the free slots, or the negated milliseconds to wait. */
+  /** The new value, if the store computed it. For a check of a rate limit: the calls left, or the negated milliseconds to wait. */
   readonly value?: Uint8Array | undefined;
 }
 

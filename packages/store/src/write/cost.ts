@@ -19,7 +19,8 @@ import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account
 import { isSlot, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Key, type LeaseId, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
+import { type Command, checksLimit, type Key, type LeaseId, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
+import { BUCKET_BYTES_MAX } from './take-token.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */
 const PUT_OVERHEAD_BYTES = 256;
@@ -55,8 +56,10 @@ export class Cost {
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
   /** The merges of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
-  /** The puts of a single command that may take a slot of a rate limit, in any branch. */
+  /** The puts of a single command that may take a slot or a token of a rate limit, in any branch. */
   slots: PutOperation[] | undefined = undefined;
+  /** The single command, if it has such puts. */
+  command: Command | undefined = undefined;
   /** The markers of a single command. A sum of costs has none. */
   markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
@@ -104,12 +107,13 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
     cost.sentValueBytes = data.length;
     return cost;
   }
-  const { operation, author } =
-    new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data) ?? {};
+  const command = new PlainPutReader(platform).read(data, 0, data.length) ?? commandIn(platform, data);
+  const { operation, author } = command ?? {};
   cost.usesReserve = operation !== undefined && usesReserve(operation);
   if (operation?.kind === 'put' || operation?.kind === 'txn') {
     addOperation(cost, operation, presentBytes, clusterVersion);
     addSlots(cost, operation);
+    if (cost.slots !== undefined) cost.command = command;
     if (cost.workBytes > 0) addMerges(cost, operation);
     if (author !== undefined && author !== SYSTEM) addMarkers(cost, operation, author);
   }
@@ -148,7 +152,7 @@ function addSlots(cost: Cost, operation: Operation): void {
     for (const nested of operation.failure) addSlots(cost, nested);
   }
   if (operation.kind !== 'put' || operation.update === undefined) return;
-  if (operation.update.slots === undefined && !isSlot(operation.key)) return;
+  if (!checksLimit(operation.update) && !isSlot(operation.key)) return;
   cost.slots ??= [];
   cost.slots.push(operation);
 }
@@ -173,7 +177,8 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   // A slot has a number at the end of its key, and another as its value.
   const takesSlot = update?.slots !== undefined;
   const keyBytes = key.length + (takesSlot ? NUMBER_BYTES_MAX : 0);
-  const newBytes = computation === 'increment' || takesSlot ? NUMBER_BYTES_MAX : value.length;
+  const sentBytes = update?.tokens === undefined ? value.length : BUCKET_BYTES_MAX;
+  const newBytes = computation === 'increment' || takesSlot ? NUMBER_BYTES_MAX : sentBytes;
   cost.bytes += PUT_OVERHEAD_BYTES + keyBytes + keptBytes + newBytes;
   cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (takesSlot ? SLOT_BYTES : 0);
   cost.workBytes += workOfPut(operation, keptBytes);

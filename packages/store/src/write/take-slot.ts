@@ -21,15 +21,15 @@ interface Usage {
   readonly heapBytes: number;
 }
 
-export interface SlotDecision {
-  /** The put that takes a slot, or undefined if the call is refused. */
+export interface LimitDecision {
+  /** The put that takes a slot or a token, or undefined if the call is refused. */
   readonly put: PutOperation | undefined;
-  /** The response's value: the number of slots that stay free, or the negated milliseconds until the oldest slot ends. */
+  /** The response's value: the number of calls that are still allowed, or the negated milliseconds until the next one is. */
   readonly value: Uint8Array;
 }
 
-function digitsOf(number: number): Uint8Array {
-  const text = String(number);
+export function textBytes(value: number | bigint | string): Uint8Array {
+  const text = String(value);
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
   return bytes;
@@ -40,12 +40,12 @@ export function decideSlot(
   time: Pick<Control, 'leftMs'>,
   { key: prefix, lease }: PutOperation,
   { slots, ttlMs }: { readonly slots: number; readonly ttlMs: number },
-): SlotDecision {
+): LimitDecision {
   const { size, oldest, lowestFree } = keyspace.slots.of(prefix);
   // A slot's value is its TTL, from which clients without this operation tell how long to wait.
-  const take = (key: Key, free: number): SlotDecision => ({
-    put: putOf(key, digitsOf(ttlMs), { lease, update: { computation: undefined, ttlMs } }),
-    value: digitsOf(free),
+  const take = (key: Key, free: number): LimitDecision => ({
+    put: putOf(key, textBytes(ttlMs), { lease, update: { computation: undefined, ttlMs } }),
+    value: textBytes(free),
   });
   if (size < slots || oldest === undefined) return take(`${prefix}${lowestFree}`, slots - size - 1);
   const key = `${prefix}${oldest}`;
@@ -54,11 +54,11 @@ export function decideSlot(
   const leftMs = holder === undefined ? ttlMs : time.leftMs(holder);
   // The leader deletes keys only at its ticks. Taking over a slot whose time has passed keeps the limit exact to the millisecond.
   if (leftMs <= 0 && size === slots && oldest < slots) return take(key, 0);
-  return { put: undefined, value: digitsOf(-Math.max(1, leftMs)) };
+  return { put: undefined, value: textBytes(-Math.max(1, leftMs)) };
 }
 
 /**
- * Returns false if the put would add a slot although the slots of all limits already take more memory than is `free`. Limits thus get at
+ * Returns false if the put would add a slot or a bucket although the keys of all limits already take more memory than is `free`. Limits thus get at
  * most half of the room that other data leaves. Only the leader asks, before it proposes the put.
  */
 export function hasRoomForSlot(
@@ -75,6 +75,7 @@ export function hasRoomForSlot(
   const stringBytes = key.length > PACKED_BYTES_MAX ? Math.min(count * key.length, keys.stringBytes) : 0;
   const heapBytes = count * TAKEN_HEAP_BYTES + slots.bytes + stringBytes;
   if (count === 0 || (bytes <= free.bytes && heapBytes <= free.heapBytes)) return true;
+  if (update?.tokens !== undefined) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) > 0;
   // A limit that is reached gains no slot, and its caller needs the answer.
   return update?.slots !== undefined && slots.of(key).size >= update.slots;
 }

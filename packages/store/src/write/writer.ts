@@ -10,6 +10,7 @@ import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import {
+  checksLimit,
   type DeleteOperation,
   type DeleteResponse,
   deletedKeyValue,
@@ -41,7 +42,7 @@ import { workOfPut } from './cost.js';
 import type { KeptReads } from './kept-results.js';
 import { grantRefusal, type LeaseUndo, updatedLease } from './key-ttl.js';
 import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
-import { decideSlot } from './take-slot.js';
+import { decideLimit } from './limit-check.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 
@@ -261,7 +262,7 @@ export class Writer {
    * correct unless the transaction deletes the key before the put.
    */
   #checkUpdate(operation: PutOperation): ErrorResponse | undefined {
-    if (operation.update?.slots !== undefined) {
+    if (checksLimit(operation.update)) {
       this.#mayFail = true;
       this.#putKeys ??= new Set();
     }
@@ -347,12 +348,9 @@ export class Writer {
   }
 
   put(operation: PutOperation): PutResponse | ErrorResponse {
-    const { update } = operation;
-    if (update?.slots === undefined) return this.#put(operation);
-    const { put, value } = decideSlot(this.#keyspace, this.#time, operation, {
-      slots: update.slots,
-      ttlMs: update.ttlMs,
-    });
+    const decision = decideLimit(this.#keyspace, this.#time, operation);
+    if (decision === undefined) return this.#put(operation);
+    const { put, value } = decision;
     const response = put && (this.#checkBytes(put) ?? this.#put(put));
     return response?.kind === 'error'
       ? response

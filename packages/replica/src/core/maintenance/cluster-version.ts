@@ -62,10 +62,8 @@ export class ClusterVersion {
     const needed = versionOf(data);
     const reached = this.#owner.store().clusterVersion;
     if (needed <= reached || needed > this.#versionMax) return false;
-    // Clients have a fallback for commands of version 5, so a member that restarts during an upgrade must not delay these commands.
-    if (needed === FIFTH_VERSION && reached > FIRST_VERSION) return false;
-    // A ticket is no reason to wait either: the caller sends the write without it.
-    if (needed === SEVENTH_VERSION) return false;
+    // Clients have a fallback for commands of versions 5 and 7, so a member that restarts during an upgrade must not delay these commands.
+    if ((needed === FIFTH_VERSION || needed === SEVENTH_VERSION) && reached > FIRST_VERSION) return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 

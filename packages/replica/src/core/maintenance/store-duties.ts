@@ -101,6 +101,7 @@ export class StoreDuties {
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
+  #marksUnderWay = 0;
   #isCompacting = false;
   #isAlarming = false;
   #isReporting = false;
@@ -130,7 +131,12 @@ export class StoreDuties {
       ...owner,
       self: options.memberId,
       config: () => owner.raft.config,
-      propose: (date) => this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, () => {}),
+      propose: (date) => {
+        const over = (): void => void this.#marksUnderWay--;
+        const isProposed = this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, over);
+        if (isProposed) this.#marksUnderWay++;
+        return isProposed;
+      },
     });
     this.dateEntries = new DateEntries(owner);
     this.overdue = new OverdueKeys({
@@ -245,6 +251,7 @@ export class StoreDuties {
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
    * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
+   * Also responds to the check of a rate limit that is reached.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
@@ -273,6 +280,8 @@ export class StoreDuties {
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
+    const reached = cost.command && this.#limitReached(store, cost.command);
+    if (reached !== undefined && this.#isCurrent(data)) return reached;
     const refusal =
       (cost.markers && this.#checkMarkers(store, cost.markers)) ??
       (cost.slots && this.#checkSlots(store, cost.slots)) ??
@@ -280,10 +289,25 @@ export class StoreDuties {
     if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
-    if (verdict === 'refused') return success(NO_SPACE);
+    if (verdict === 'refused') return reached ?? success(NO_SPACE);
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
+  }
+
+  /**
+   * A refusal needs no quorum. Checks that this member has not seen, also those of a later leader, can only have used up more of the limit.
+   * For the same reason, an earlier attempt of this check that is still in the log will be refused too.
+   */
+  #limitReached(store: Store, command: Command): Result<Response> | undefined {
+    const response = store.limitReached(command, this.#owner.time.nowMs);
+    return response && success(response);
+  }
+
+  /** Whether the store has every write that a caller may know of, such as the deletion of a limit's keys, and all time that has passed. */
+  #isCurrent(data: Uint8Array): boolean {
+    const { commit, core } = this.#owner.raft;
+    return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#marksUnderWay === 0;
   }
 
   /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */

@@ -73,6 +73,7 @@ const OPERATIONS: Checks<AnyOperation> = {
         computation: checks.optional(checks.oneOf('increment', 'append', 'merge')),
         ttlMs: checks.integer(0),
         slots: checks.optional(checks.integer(1)),
+        tokens: checks.optional(checks.integer(1)),
       }),
     ),
   },
