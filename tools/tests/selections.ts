@@ -34,6 +34,7 @@ const SECOND_TIER = [
     (part) => `simulator/test/${part}`,
   ),
   ...['little-memory.', 'static-cluster.'].map((part) => `replica/test/member/${part}`),
+  'replica/test/embedded/month.',
   'server/test/etcd/guards/permissions-at-members.',
   'store/test/write/scattered-deletion.',
   // These files run etcd or its tools.

@@ -274,15 +274,10 @@ export class Store {
 
   /**
    * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
-   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
+   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines. Granted leases must have expired by `grantedMs`.
    */
-  leasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#control.due(timeMs, timeMs, max);
-  }
-
-  /** Like leasesDue(), for the leases of keys with a TTL only. */
-  keyLeasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#control.due(timeMs, Number.NEGATIVE_INFINITY, max);
+  leasesDue(timeMs: number, max: number, grantedMs: number = timeMs): LeaseId[] {
+    return this.#control.due(timeMs, grantedMs, max);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */

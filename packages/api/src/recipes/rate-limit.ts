@@ -61,13 +61,22 @@ const SPARSE = 0.75;
 
 const NO_ROOM =
   "rate limits may take half of the room that other data leaves, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
-const NO_ROOM_FOR_BUCKET = 'rate limits may take half of the room that other data leaves; use fewer names, or raise the quota';
+const NO_ROOM_FOR_BUCKET =
+  'rate limits may take half of the room that other data leaves; use fewer names, or raise the quota';
 
-const RATE_LIMIT: Table<RateLimitOptions> = { ...CALL, count: checks.integer(1), perMs: checks.storedTime(1), algorithm: checks.oneOf('sliding-window', 'token-bucket') };
+const RATE_LIMIT: Table<RateLimitOptions> = {
+  ...CALL,
+  count: checks.integer(1),
+  perMs: checks.storedTime(1),
+  algorithm: checks.oneOf('sliding-window', 'token-bucket'),
+};
 
 type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
 
-const EXTENSIONS: Record<Change, WeakMap<BasicStore, Extension>> = { TAKE_SLOT: new WeakMap(), TAKE_TOKEN: new WeakMap() };
+const EXTENSIONS: Record<Change, WeakMap<BasicStore, Extension>> = {
+  TAKE_SLOT: new WeakMap(),
+  TAKE_TOKEN: new WeakMap(),
+};
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
   const { count: given, perMs, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);

@@ -1,8 +1,10 @@
-/** Tests rate limits in a store that is full, and with a count that changes. */
+/** Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
-import { openMember } from '../stores.js';
+import { openMember, STORES } from '../stores.js';
+
+const BUCKET = { count: 2, perMs: 6_000_000, algorithm: 'token-bucket' } as const;
 
 test('a full store still refuses a call beyond the limit, and fails only a call that needs a slot', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
@@ -10,12 +12,15 @@ test('a full store still refuses a call beyond the limit, and fails only a call 
   const { store } = opened;
   const limit = { count: 1, perMs: 600_000 };
   await store.rateLimit('reached', limit);
+  await Promise.all(['empty', 'empty', 'half'].map((name) => store.rateLimit(name, BUCKET)));
   const fill = async (): Promise<void> => {
     for (let key = 0; key < 100; key++) await store.kv.put(`key/${key}`, 'x'.repeat(50_000));
   };
   await assert.rejects(fill, { kind: 'no-space' });
   assert.equal((await store.rateLimit('reached', limit)).allowed, false);
   await assert.rejects(store.rateLimit('free', limit), { kind: 'no-space' });
+  assert.equal((await store.rateLimit('empty', BUCKET)).allowed, false);
+  await assert.rejects(store.rateLimit('half', BUCKET), { kind: 'no-space' });
 });
 
 test('limits are refused with advice while other writes still have room', async (t) => {
@@ -24,15 +29,21 @@ test('limits are refused with advice while other writes still have room', async 
   const { store } = opened;
   const reached = { count: 1, perMs: 600_000 };
   await store.rateLimit('reached', reached);
+  await store.rateLimit('known', BUCKET);
   const call = (_: unknown, name: number) => store.rateLimit(`caller-${name % 20}`, { count: 5_000, perMs: 600_000 });
   let failures: unknown[] = [];
   for (let round = 0; round < 100 && failures.length === 0; round++) {
     const results = await Promise.allSettled(Array.from({ length: 100 }, call));
     failures = results.flatMap((result) => (result.status === 'rejected' ? [result.reason] : []));
   }
-  await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /lower count and perMs together/ });
+  await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /use algorithm: 'token-bucket'/ });
   assert.ok((await store.kv.range({ prefix: 'quorate/limits/', limit: 1 })).count > 2_000);
   assert.equal((await store.rateLimit('reached', reached)).allowed, false);
+  const addBuckets = async (): Promise<void> => {
+    for (let name = 0; name < 500; name++) await store.rateLimit(`new-${name}`, BUCKET);
+  };
+  await assert.rejects(addBuckets, { kind: 'no-space', message: /use fewer names/ });
+  assert.equal((await store.rateLimit('known', BUCKET)).remaining, BUCKET.count - 2);
   await store.kv.put('order', 'x'.repeat(400_000));
   assert.equal(await store.lock('a', () => 'held'), 'held');
 });
@@ -54,4 +65,40 @@ test('earlier calls count against a count that was lowered or raised', async () 
   await store.clock.advance(500);
   assert.deepEqual(await call(2), { allowed: false, remaining: 0, retryAfterMs: 500 });
   assert.deepEqual(await call(5), { allowed: true, remaining: 2, retryAfterMs: 0 });
+});
+
+for (const kind of STORES) {
+  test(`a token bucket is exact for callers at the same time, in ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    const { store, other, root } = opened;
+    const limit = { ...BUCKET, count: 10 };
+    const results = await Promise.all(
+      Array.from({ length: 30 }, (_, at) => (at % 2 === 0 ? store : other).rateLimit('app/calls', limit)),
+    );
+    assert.equal(results.filter(({ allowed }) => allowed).length, 10);
+    const { revision, count } = await root.kv.range({ prefix: 'quorate/limits/app/' });
+    assert.equal(count, kind.name.includes('etcd') ? 10 : 1);
+    assert.ok((await store.rateLimit('app/calls', limit)).retryAfterMs > 500_000);
+    assert.equal((await root.kv.range({ prefix: 'app/' })).revision, revision);
+    if (kind.hasServer && kind.mode === 'with users') {
+      await root.rateLimit('others', { ...limit, count: 1 });
+      await assert.rejects(store.rateLimit('others', { ...limit, count: 1 }), { code: 'permission-denied' });
+    }
+  });
+}
+
+test('a token bucket refills evenly, leaves no key when it is full, and is apart from a window of its name', async () => {
+  const store = testStore();
+  const call = (count = 3, perMs = 1_000) => store.rateLimit('a', { count, perMs, algorithm: 'token-bucket' });
+  assert.deepEqual([(await call()).remaining, (await call()).remaining, (await call()).remaining], [2, 1, 0]);
+  assert.deepEqual(await call(), { allowed: false, remaining: 0, retryAfterMs: 334 });
+  assert.equal((await store.rateLimit('a', { count: 3, perMs: 1_000 })).remaining, 2);
+  await store.clock.advance(334);
+  assert.deepEqual(await call(), { allowed: true, remaining: 0, retryAfterMs: 0 });
+  assert.equal((await call(1)).retryAfterMs, 1_000, 'the missing tokens count against a lower count');
+  assert.equal((await call(10, 5_000)).remaining, 6, 'and against a higher one');
+  await store.clock.advance(2_000);
+  assert.equal((await store.kv.range({ prefix: 'quorate/limits/' })).count, 0);
+  await assert.rejects(store.rateLimit('a', { count: 1, perMs: 1, algorithm: 'bucket' as never }), /token-bucket/);
 });

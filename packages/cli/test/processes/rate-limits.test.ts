@@ -1,6 +1,7 @@
 /** Tests what a rate limit costs at a server, and that it works with the clients and servers of release 0.3.0. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
+import type { RateLimitOptions } from '@quorate/api';
 import { type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
 import { Programs, type Release } from './programs.js';
@@ -31,10 +32,16 @@ async function serve(
 }
 
 /** Makes calls at the same time, with the stores taking turns. Returns the number of calls that were allowed. */
-async function allowedOf(stores: readonly Limiter[], calls: number, name: string, count: number): Promise<number> {
+async function allowedOf(
+  stores: readonly Limiter[],
+  calls: number,
+  name: string,
+  count: number,
+  options: Partial<RateLimitOptions> = {},
+): Promise<number> {
   const results = await Promise.all(
     Array.from({ length: calls }, (_, at) =>
-      (stores[at % stores.length] as Limiter).rateLimit(name, { count, perMs: 600_000 }),
+      (stores[at % stores.length] as Limiter).rateLimit(name, { count, perMs: 600_000, ...options }),
     ),
   );
   for (const { allowed, retryAfterMs } of results) assert.ok(allowed ? retryAfterMs === 0 : retryAfterMs > 500_000);
@@ -76,9 +83,11 @@ test('a server of this release', async (t) => {
 for (const [name, release, env] of [
   ['a server of release 0.3.0', '0.3.0', {}],
   ['a cluster that is held at version 4', 'present', { QUORATE_CLUSTER_VERSION_MAX: '4' }],
+  ['a cluster that is held at version 6', 'present', { QUORATE_CLUSTER_VERSION_MAX: '6' }],
 ] as const) {
   test(`${name} serves a limit to the clients of both releases`, async (t) => {
     const { old, ours, browser } = await serve(t, release, env);
     assert.equal(await allowedOf([old, ours, browser], 18, 'shared', 10), 10);
+    assert.equal(await allowedOf([ours, browser], 18, 'bucket', 10, { algorithm: 'token-bucket' }), 10);
   });
 }

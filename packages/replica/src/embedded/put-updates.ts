@@ -33,7 +33,8 @@ export function updateOf(
     const count = numberIn(value);
     if (!(Number.isSafeInteger(count) && count > 0 && ttlMs > 0)) return undefined;
     const computation = undefined;
-    const update = change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
+    const update =
+      change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
     return { lease: newLeaseId(), ignoreLease: false, update };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;

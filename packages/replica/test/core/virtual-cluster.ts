@@ -85,6 +85,13 @@ export class VirtualCluster {
     this.nowMs = untilMs;
   }
 
+  /** Runs the events of the next moment that has any. */
+  step(): void {
+    const [first] = this.#events;
+    assert.ok(first, 'something is going to happen');
+    this.run(first.atMs - this.nowMs);
+  }
+
   /** Runs until the condition holds; returns the time that it took. */
   until(condition: () => boolean, limitMs = 60_000): number {
     const beganMs = this.nowMs;

@@ -93,13 +93,16 @@ export function once(setting: Setting): Crew {
 export function rateLimit(setting: Setting): Crew {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
+  const tokens: typeof allowed = [];
   return {
     processes: 4,
     program: async (store) => {
       await setting.sleep(store, setting.random() * 500);
       const beginMs = setting.nowMs();
-      const result = await store.rateLimit('calls', { count, perMs });
-      if (result.allowed) allowed.push({ beginMs, endMs: setting.nowMs() });
+      const isBucket = setting.random() < 0.5;
+      const algorithm = isBucket ? 'token-bucket' : 'sliding-window';
+      const result = await store.rateLimit(algorithm, { count, perMs, algorithm });
+      if (result.allowed) (isBucket ? tokens : allowed).push({ beginMs, endMs: setting.nowMs() });
     },
     judge: () => {
       // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock would allow extra
@@ -110,6 +113,12 @@ export function rateLimit(setting: Setting): Crew {
         const inside = allowed.filter((one) => one.beginMs >= beginMs && one.endMs < beginMs + windowMs);
         require(inside.length <= count, 'rate limit', () =>
           `${inside.length} calls within ${perMs} ms from ${beginMs}`);
+      }
+      for (const { beginMs } of tokens) {
+        for (const [before, { endMs }] of tokens.filter((one) => one.beginMs >= beginMs).entries()) {
+          require(before < count + ((endMs - beginMs) * count) / windowMs, 'rate limit', () =>
+            `${before + 1} tokens from ${beginMs} to ${endMs}`);
+        }
       }
     },
   };

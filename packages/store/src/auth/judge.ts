@@ -18,7 +18,15 @@ import {
   SYSTEM,
   type User,
 } from '../model/auth-types.js';
-import { type Command, checksLimit, type KeyRange, type LeaseId, type LeaseKeys, type Operation, type RangeOperation } from '../model/types.js';
+import {
+  type Command,
+  checksLimit,
+  type KeyRange,
+  type LeaseId,
+  type LeaseKeys,
+  type Operation,
+  type RangeOperation,
+} from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
 import { hasOnlyMarkers, mayHaveMarkers, mirrorsAt, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 

@@ -41,14 +41,7 @@ import {
   writeControl,
   writeTime,
 } from './control.js';
-import {
-  extentOf,
-  operationBytesMax,
-  readCommandOperation,
-  readFlags,
-  takes,
-  writeTopOperation,
-} from './operation.js';
+import { extentOf, operationBytesMax, readCommandOperation, readFlags, takes, writeTopOperation } from './operation.js';
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;

@@ -27,9 +27,9 @@ import { NO_BYTES } from '../keyspace/record.js';
 import {
   type Command,
   type CompactOperation,
-  checksLimit,
   type Compare,
   type CompareResult,
+  checksLimit,
   type DeleteOperation,
   type KeyRange,
   NO_LEASE,

@@ -19,7 +19,16 @@ import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account
 import { isSlot, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
-import { type Command, checksLimit, type Key, type LeaseId, NO_LEASE, type Operation, type PutOperation, usesReserve } from '../model/types.js';
+import {
+  type Command,
+  checksLimit,
+  type Key,
+  type LeaseId,
+  NO_LEASE,
+  type Operation,
+  type PutOperation,
+  usesReserve,
+} from '../model/types.js';
 import { BUCKET_BYTES_MAX } from './take-token.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */

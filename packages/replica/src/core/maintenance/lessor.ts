@@ -6,6 +6,9 @@
  * - The leader was paused, as a long gap between ticks shows. Unread renewals may be waiting in its sockets [B71].
  * - The leader is new. Clients need time to find it.
  *
+ * A member without peers gives no further grace to a lease that was overdue by an election timeout before its start. In a store that is
+ * only ever opened for a moment, no lease would otherwise end.
+ *
  * The lease of a key with a TTL has no grace period, because no client renews it. That lease is abandoned when a range deletion removes the
  * key. The leader expires abandoned leases together with those that are due. The deletion itself thus need not visit each key.
  *
@@ -44,6 +47,7 @@ export interface LessorOwner {
   leaderTerm(): number | undefined;
   /** True while requests wait for the deletion of overdue keys (overdue-keys.ts). */
   isHolding(): boolean;
+  hasPeers(): boolean;
   /**
    * Submits a proposal to expire these leases. Returns false if it is not accepted. Calls `over()` when the proposal succeeds or fails.
    */
@@ -57,6 +61,8 @@ export class Lessor {
   #lastTickMs: number;
   /** End of the grace period, during which no granted lease expires. */
   #graceUntilMs = 0;
+  /** Cluster time up to which deadlines get no grace. */
+  #gracelessMs = Number.NEGATIVE_INFINITY;
   /** Number of the current batch's entries that are in flight. */
   #underWay = 0;
 
@@ -72,6 +78,10 @@ export class Lessor {
     const nowMs = this.#owner.clock.nowMs();
     const term = this.#owner.leaderTerm();
     if (term !== this.#term || this.#stoodStill(nowMs)) this.#graceUntilMs = nowMs + electionTicks * tickMs;
+    if (term !== this.#term) {
+      const overdueMs = Math.max(0, this.#owner.store().timeMs - electionTicks * tickMs);
+      this.#gracelessMs = this.#owner.hasPeers() ? Number.NEGATIVE_INFINITY : overdueMs;
+    }
     this.#lastTickMs = nowMs;
     this.#term = term;
     this.#endWhatIsDue(nowMs, 0);
@@ -94,7 +104,7 @@ export class Lessor {
     // A lease and its key count as two.
     const extra = 2 * Math.min(newLeases, EXPIRY_MATCHED_MAX);
     const max = entryMax + extra;
-    const due = isGrace ? store.keyLeasesDue(nowMs, max) : store.leasesDue(nowMs, max);
+    const due = isGrace ? store.leasesDue(nowMs, max, this.#gracelessMs) : store.leasesDue(nowMs, max);
     for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
     const { grants } = store.keyspace.leases;

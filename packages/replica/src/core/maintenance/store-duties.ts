@@ -98,6 +98,7 @@ export class StoreDuties {
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
+  readonly #startDateMs: number;
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
@@ -110,6 +111,7 @@ export class StoreDuties {
   constructor(options: StoreDutiesOptions, owner: StoreDutiesOwner) {
     this.#options = options;
     this.#owner = owner;
+    this.#startDateMs = owner.calendar.dateMs();
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
     this.#reservations = new Reservations(owner.platform, () => owner.store());
@@ -122,6 +124,7 @@ export class StoreDuties {
       store: () => owner.store(),
       leaderTerm: () => this.#term(),
       isHolding: () => this.overdue.isHolding,
+      hasPeers: () => this.#hasPeers,
       propose: (leases, over) => {
         const timeMs = owner.time.nowMs;
         return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);
@@ -132,7 +135,11 @@ export class StoreDuties {
       self: options.memberId,
       config: () => owner.raft.config,
       propose: (date) => {
-        const over = (): void => void this.#marksUnderWay--;
+        const over = (): void => {
+          this.#marksUnderWay--;
+          // A store that is opened for a moment may be closed before the next tick.
+          if (date.skippedMs > 0) this.#lessor.tick();
+        };
         const isProposed = this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, over);
         if (isProposed) this.#marksUnderWay++;
         return isProposed;
@@ -181,7 +188,9 @@ export class StoreDuties {
   stampMs(data: Uint8Array): number | undefined {
     const term = this.#term();
     if (term === undefined) return undefined;
-    const needsMark = putsWithTtl(data) || this.#hasKeysWithTtl;
+    // From version 7 on, a mark also ages granted leases. It must precede their grant, or an earlier outage would count against them.
+    const needsMark =
+      this.#owner.store().clusterVersion >= SEVENTH_VERSION || putsWithTtl(data) || this.#hasKeysWithTtl;
     return needsMark && !this.dates.mark(term) ? undefined : this.#owner.time.nowMs;
   }
 
@@ -197,6 +206,7 @@ export class StoreDuties {
     if (isNew) this.#leaderSinceTick = nowTick;
     this.#leaderTerm = term;
     const store = this.#owner.store();
+    if (isNew) this.#history.recall(store, this.#startDateMs);
     this.#history.sample(store, this.#owner.clock.nowMs());
     this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
@@ -342,6 +352,11 @@ export class StoreDuties {
     return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
   }
 
+  get #hasPeers(): boolean {
+    const { voters, votersOutgoing, learners } = this.#owner.raft.config;
+    return voters.length + votersOutgoing.length + learners.length > 1;
+  }
+
   get #reportTicks(): number {
     return this.#options.electionTicks;
   }
@@ -360,7 +375,8 @@ export class StoreDuties {
   /** The oldest revisions that are still needed by any watcher in the cluster. */
   #needed(): NeededRevisions {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
-    if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
+    const isNew = this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks;
+    if (isNew && this.#hasPeers) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
     for (const [member, report] of this.#reports) {
       if (report.untilTick < this.#nowTick) this.#reports.delete(member);

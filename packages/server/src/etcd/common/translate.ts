@@ -124,7 +124,9 @@ function updatingPut(request: PutRequest): PutOperation {
       throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
     if (change === 'TAKE_TOKEN')
       throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
-    throw new Refused(invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`));
+    throw new Refused(
+      invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`),
+    );
   }
   return {
     kind: 'put',

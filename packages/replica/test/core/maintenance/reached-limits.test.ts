@@ -1,0 +1,37 @@
+/** Tests that the leader refuses the check of a rate limit without a log entry. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { putOf } from '@quorate/store';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+for (const [kind, key] of [
+  ['slots', 'quorate/limits/a/'],
+  ['tokens', 'quorate/limits/a/bucket'],
+] as const) {
+  test(`a limit of ${kind} that is reached adds nothing to the log, and a suspended machine does not prolong it`, () => {
+    const cluster = new VirtualCluster(3);
+    let lease = 0n;
+    const check = (member: VirtualMember): number => {
+      const update = { computation: undefined, ttlMs: 60_000, [kind]: 1 };
+      const response = member.ask(putOf(key, new Uint8Array(0), { lease: ++lease, update }));
+      assert.ok(response.kind === 'put' && response.value !== undefined);
+      return Number(Buffer.from(response.value).toString());
+    };
+    const leader = cluster.theLeader;
+    assert.equal(check(leader), 0);
+    cluster.run(2_000);
+    // The first write of a second is preceded by the date.
+    cluster.run(1_000 - (cluster.nowMs % 1_000));
+    const firstMs = -check(leader);
+    const entries = leader.replica?.raft.lastIndex;
+    const [follower] = cluster.followers;
+    assert.ok(follower);
+    for (const member of [leader, follower]) {
+      const waitMs = -check(member);
+      assert.ok(waitMs > 56_900 && waitMs <= firstMs && firstMs <= 58_000, `${waitMs}`);
+    }
+    assert.equal(leader.replica?.raft.lastIndex, entries);
+    for (const member of cluster.members) Object.assign(member, { dateErrorMs: 90_000, suspendedMs: 90_000 });
+    assert.equal(check(leader), 0);
+  });
+}

@@ -1,0 +1,61 @@
+/**
+ * A small shop that uses every kind of key that should end by itself: sessions, rate limits, records of `once`, jobs, a schedule and a lock.
+ * Each visit has a new customer, so whatever a visit leaves behind makes the store grow.
+ */
+import type { Store } from '@quorate/api';
+
+export interface ShopOptions {
+  /** Lifetime of sessions, limits, failed jobs and the ids of finished jobs, in milliseconds. */
+  readonly lifetimeMs: number;
+  /** Time to live of the leases of locks, the worker and the schedule, in milliseconds. */
+  readonly leaseMs: number;
+  /** Cron pattern of the report. */
+  readonly reports: string;
+  /** Every so many orders are paid with `once`, whose records last for 20 minutes whatever the other lifetimes are. */
+  readonly onceEvery: number;
+}
+
+export interface Shop {
+  /** A customer logs in, looks around and orders. `customer` must be a new number. */
+  visit(customer: number): Promise<void>;
+  /** Settles when the worker and the schedule have ended, which they do when the store closes. */
+  readonly ended: Promise<unknown>;
+}
+
+const PRODUCTS = 50;
+const SESSION = JSON.stringify({ cart: 'x'.repeat(200) });
+/** One job in so many fails at every attempt. */
+const FAILING_EVERY = 10;
+
+export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, onceEvery }: ShopOptions): Shop {
+  const mails = store.queue<number>('mails', {
+    attempts: 2,
+    retryAfterMs: lifetimeMs / 10,
+    rememberMs: lifetimeMs,
+    keepFailedMs: lifetimeMs,
+  });
+  const send = async ({ value }: { readonly value: number }): Promise<void> => {
+    if (value % FAILING_EVERY === 0) throw new Error('no such address');
+    await store.kv.increment('mails-sent');
+  };
+  const ended = Promise.all([
+    mails.work(send, { parallel: 64, ttlMs, onFailure: () => {} }),
+    store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs }),
+  ]);
+  const visit = async (customer: number): Promise<void> => {
+    const session = `sessions/${customer}`;
+    await store.rateLimit(`logins/${customer}`, { count: 5, perMs: lifetimeMs });
+    for (let page = 0; page < 3; page++) {
+      const limit = { count: 2, perMs: lifetimeMs, algorithm: 'token-bucket' } as const;
+      if (!(await store.rateLimit(`pages/${customer}`, limit)).allowed) continue;
+      await store.kv.get(session);
+      await store.kv.put(session, SESSION, { ttlMs: lifetimeMs });
+    }
+    const product = customer % PRODUCTS;
+    await store.lock(`stock/${product}`, { ttlMs }, (fence) => store.kv.increment(`sold/${product}`, { fence }));
+    if (customer % onceEvery === 0) await store.kv.put('last-payment', `${customer}`, { once: `order-${customer}` });
+    await mails.add(customer, customer % 2 === 0 ? { id: `order-${customer}` } : {});
+    if (customer % 4 === 0) await store.kv.delete(session);
+  };
+  return { visit, ended };
+}
