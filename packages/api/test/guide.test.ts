@@ -39,7 +39,7 @@ const WEB_SERVERS: Readonly<Record<string, (url: string) => Promise<void>>> = {
     const [first, second, third] = [await fetch(url), await fetch(url), await fetch(url)];
     assert.deepEqual([await first.text(), await second.text(), third.status], ['visit 1', 'visit 2', 429]);
     const retryAfter = Number(third.headers.get('retry-after'));
-    assert.ok(retryAfter > 30 && retryAfter <= 60, `retry-after is ${retryAfter}`);
+    assert.ok(retryAfter > 0 && retryAfter <= 30, `retry-after is ${retryAfter}`);
   },
   'examples/adapters/express.mjs': async (url) => {
     const first = await fetch(url);

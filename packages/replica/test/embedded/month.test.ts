@@ -28,6 +28,7 @@ class Program {
   readonly #member: VirtualMember;
   readonly #leaseMs: number;
   readonly #peaks = Array.from({ length: DAYS }, () => ({ bytes: 0, keys: 0, leases: 0 }));
+  readonly #errors: unknown[] = [];
   #customers = 0;
 
   constructor(settings: Settings, leaseMs: number) {
@@ -58,7 +59,13 @@ class Program {
     const draws = cluster.random.stream('program');
     const random = (): number => draws.integer(2 ** 32) / 2 ** 32;
     const store = new ClosableStore(new MemberBackend(ownerDoor(door), { clock, random, isSimulated: true }));
-    const shop = openShop(store, { lifetimeMs: HOUR_MS, leaseMs: this.#leaseMs, reports: '0 * * * *', onceEvery: 1 });
+    const shop = openShop(store, {
+      lifetimeMs: HOUR_MS,
+      leaseMs: this.#leaseMs,
+      reports: '0 * * * *',
+      onceEvery: 1,
+      onError: (error) => this.#errors.push(error),
+    });
     await use(shop);
     if (ending === 'close') await this.#finish(Promise.all([store.close(), shop.ended]));
     this.#member.kill();
@@ -90,6 +97,7 @@ class Program {
 
   /** The margin covers the phases of periodic work. One key a day would exceed it. */
   assertLevel(): void {
+    assert.deepEqual(this.#errors, []);
     const third = this.#peaks[2];
     assert.ok(third);
     for (const [figure, margin] of [

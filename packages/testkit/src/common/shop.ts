@@ -13,6 +13,8 @@ export interface ShopOptions {
   readonly reports: string;
   /** Every so many orders are paid with `once`, whose records last for 20 minutes whatever the other lifetimes are. */
   readonly onceEvery: number;
+  /** Receives the errors of jobs and reports, except those that the shop causes on purpose. */
+  readonly onError: (error: unknown) => void;
 }
 
 export interface Shop {
@@ -26,8 +28,9 @@ const PRODUCTS = 50;
 const SESSION = JSON.stringify({ cart: 'x'.repeat(200) });
 /** One job in so many fails at every attempt. */
 const FAILING_EVERY = 10;
+const NO_ADDRESS = new Error('no such address');
 
-export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, onceEvery }: ShopOptions): Shop {
+export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, onceEvery, onError }: ShopOptions): Shop {
   const mails = store.queue<number>('mails', {
     attempts: 2,
     retryAfterMs: lifetimeMs / 10,
@@ -35,12 +38,12 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
     keepFailedMs: lifetimeMs,
   });
   const send = async ({ value }: { readonly value: number }): Promise<void> => {
-    if (value % FAILING_EVERY === 0) throw new Error('no such address');
+    if (value % FAILING_EVERY === 0) throw NO_ADDRESS;
     await store.kv.increment('mails-sent');
   };
   const ended = Promise.all([
-    mails.work(send, { parallel: 64, ttlMs, onFailure: () => {} }),
-    store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs }),
+    mails.work(send, { parallel: 64, ttlMs, onFailure: (error) => error === NO_ADDRESS || onError(error) }),
+    store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs, onError }),
   ]);
   const visit = async (customer: number): Promise<void> => {
     const session = `sessions/${customer}`;

@@ -64,7 +64,7 @@ export class HistoryKeeper {
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
   /** The latest revision that was out of retention before this member started. */
-  #recalled = 0;
+  recalled = 0;
   /**
    * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
    */
@@ -98,7 +98,7 @@ export class HistoryKeeper {
     const lastMs = dates.dateOf(dates.revisionAt(startDateMs, revision) ?? 0);
     if (lastMs === undefined) return;
     const keptMs = Math.max(this.#options.historyRetentionMs, RECALLED_MS_MIN);
-    this.#recalled = dates.revisionAt(lastMs - keptMs, revision) ?? 0;
+    this.recalled = dates.revisionAt(lastMs - keptMs, revision) ?? 0;
   }
 
   /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */
@@ -158,7 +158,7 @@ export class HistoryKeeper {
     const { historyMode, historyRetentionMs, historyRetentionRevisions } = this.#options;
     if (historyMode === 'periodic') {
       const [oldest] = this.#times;
-      return oldest !== undefined && oldest.atMs <= nowMs - historyRetentionMs ? oldest.revision : this.#recalled;
+      return oldest !== undefined && oldest.atMs <= nowMs - historyRetentionMs ? oldest.revision : this.recalled;
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;

@@ -378,6 +378,8 @@ export class StoreDuties {
     const isNew = this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks;
     if (isNew && this.#hasPeers) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
+    // A member without peers may be closed before that time is over, at every start.
+    if (isNew) return { revision: lowest(revision, this.#history.recalled) };
     for (const [member, report] of this.#reports) {
       if (report.untilTick < this.#nowTick) this.#reports.delete(member);
       else {
