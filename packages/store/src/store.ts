@@ -306,13 +306,16 @@ export class Store {
   }
 
   /**
-   * Returns the response that a command would get at `timeMs` if it only checks a rate limit, and that limit is reached. Returns undefined
+   * Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Returns undefined
    * for every other command. Changes nothing.
    */
   limitReached({ operation, author }: Command, timeMs: number): Response | undefined {
     const at = { revision: this.#revision, aheadMs: Math.max(0, timeMs - this.timeMs) };
     if (this.refusalOf(author, operation) !== undefined || this.#control.hasAlarm('corrupt')) return undefined;
-    return reachedResponse(this.keyspace, this.#control, operation, at);
+    const response = reachedResponse(this.keyspace, this.#control, operation, at);
+    const isValid =
+      response === undefined || operation.kind !== 'txn' || !validateOperation(operation, this.#txnOperationsMax);
+    return isValid ? response : undefined;
   }
 
   #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): Applied {

@@ -11,17 +11,15 @@
  * Quorate finds and takes a free slot in one request, from cluster version 5 on (take-slot.ts in @quorate/store). Elsewhere the client
  * reads the slots and takes one by compare-and-set. Both ways use the same keys, so their callers can share a limit.
  */
-import { numberIn } from '@quorate/proto/updates';
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
-import { octets } from '../common/octets.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
-import { Extension } from '../store/extension.js';
+import { LimitChecks } from '../store/limit-checks.js';
 import { op, when } from '../store/operations.js';
 
 export interface RateLimitOptions extends CallOptions {
@@ -71,12 +69,7 @@ const RATE_LIMIT: Table<RateLimitOptions> = {
   algorithm: checks.oneOf('sliding-window', 'token-bucket'),
 };
 
-type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
-
-const EXTENSIONS: Record<Change, WeakMap<BasicStore, Extension>> = {
-  TAKE_SLOT: new WeakMap(),
-  TAKE_TOKEN: new WeakMap(),
-};
+const CHECKS = new WeakMap<BasicStore, LimitChecks>();
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
   const { count: given, perMs, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
@@ -85,13 +78,17 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const left = budget(store.clock, call);
   const prefix = `${PREFIX}${checks.name('name', name)}/`;
   const isBucket = algorithm === 'token-bucket';
+  let there = CHECKS.get(store);
+  if (there === undefined) {
+    there = new LimitChecks(BasicStore.writesOf(store), store.clock);
+    CHECKS.set(store, there);
+  }
   try {
-    if (isBucket) {
-      const result = await checkThere(store, 'TAKE_TOKEN', `${prefix}${BUCKET}`, count, ttlMs, call);
-      if (result !== undefined) return result;
-    }
-    const result = await checkThere(store, 'TAKE_SLOT', prefix, count, ttlMs, left()).catch(unlessFull);
-    return result ?? (await checkHere(store, prefix, count, ttlMs, left));
+    const answer =
+      (isBucket ? await there.takeToken({ key: `${prefix}${BUCKET}`, count, ttlMs }, call) : undefined) ??
+      (await there.takeSlot({ key: prefix, count, ttlMs }, isBucket ? left() : call).catch(unlessFull));
+    if (answer === undefined) return await checkHere(store, prefix, count, ttlMs, left);
+    return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
   } catch (error) {
     if (!(error instanceof StoreError) || error.code !== 'no-space') throw error;
     const advice = isBucket ? NO_ROOM_FOR_BUCKET : NO_ROOM;
@@ -102,29 +99,6 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
 /** A full store of an older release rejects every put, but a read can still tell that the limit is reached. */
 function unlessFull(error: unknown): undefined {
   if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
-}
-
-/** Lets the store check a limit in one request. Returns undefined if the store lacks this kind of check. */
-async function checkThere(
-  store: BasicStore,
-  change: Change,
-  key: string,
-  count: number,
-  ttlMs: number,
-  call: CallOptions,
-): Promise<RateLimitResult | undefined> {
-  let extension = EXTENSIONS[change].get(store);
-  if (extension === undefined) {
-    extension = new Extension(store.clock);
-    EXTENSIONS[change].set(store, extension);
-  }
-  // `lease` and `ignoreLease` exclude each other, so that etcd refuses the put instead of ignoring `change`.
-  const requestPut = { key: octets(key), value: octets(String(count)), change, ttlMs, lease: 1n, ignoreLease: true };
-  const transaction = { compare: [], success: [{ requestPut }], failure: [] };
-  const taken = (await extension.use(() => BasicStore.writesOf(store).run(transaction, call)))?.results[0];
-  if (taken?.kind !== 'put' || taken.value === undefined) return undefined;
-  const answer = numberIn(taken.value);
-  return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
 }
 
 /** Checks a limit with etcd's own requests. The cost grows with the number of occupied slots and of callers. */

@@ -81,7 +81,21 @@ for (const kind of STORES) {
     assert.equal(count, kind.name.includes('etcd') ? 10 : 1);
     assert.ok((await store.rateLimit('app/calls', limit)).retryAfterMs > 500_000);
     assert.equal((await root.kv.range({ prefix: 'app/' })).revision, revision);
+    const names = Array.from({ length: 40 }, (_, at) => `app/${at}`);
+    const many = await Promise.all(names.map((name, at) => store.rateLimit(name, { ...limit, count: at + 1 })));
+    assert.deepEqual(
+      many.map(({ remaining }) => remaining),
+      [...names.keys()],
+    );
+    if (!kind.name.includes('etcd')) assert.ok((await root.kv.range({ prefix: 'app/' })).revision - revision <= 3);
     if (kind.hasServer && kind.mode === 'with users') {
+      const mixed = await Promise.allSettled(
+        ['app/a', 'app/b', 'theirs', 'app/c'].map((name) => store.rateLimit(name, limit)),
+      );
+      assert.deepEqual(
+        mixed.map((one) => (one.status === 'fulfilled' ? one.value.remaining : one.reason.code)),
+        [9, 9, 'permission-denied', 9],
+      );
       await root.rateLimit('others', { ...limit, count: 1 });
       await assert.rejects(store.rateLimit('others', { ...limit, count: 1 }), { code: 'permission-denied' });
     }

@@ -1,6 +1,6 @@
 /** Decides a check of a rate limit by either algorithm: when it is applied, and at the leader before it is proposed. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { Command, LeaseInfo, PutOperation, Response } from '../model/types.js';
+import type { Command, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
 import type { Control } from './control.js';
 import { decideSlot, type LimitDecision } from './take-slot.js';
 import { decideToken } from './take-token.js';
@@ -17,18 +17,26 @@ export function decideLimit(
   return tokens === undefined ? undefined : decideToken(keyspace, time, put, { tokens, ttlMs });
 }
 
-/** Returns the response to an operation that only checks one limit, if that limit is still reached in `aheadMs`. */
+/** Returns the response to an operation that only checks limits, if all of them are still reached in `aheadMs`. */
 export function reachedResponse(
   keyspace: Keyspace,
   control: Control,
   operation: Command['operation'],
   { revision, aheadMs }: { readonly revision: number; readonly aheadMs: number },
 ): Response | undefined {
-  const isWrapped = operation.kind === 'txn' && operation.compares.length === 0 && operation.success.length === 1;
-  const put = isWrapped && operation.failure.length === 0 ? operation.success[0] : operation;
-  if (put?.kind !== 'put') return undefined;
-  const decision = decideLimit(keyspace, { leftMs: (info: LeaseInfo) => control.leftMs(info) - aheadMs }, put);
-  if (decision === undefined || decision.put !== undefined) return undefined;
-  const response = { kind: 'put', revision, previous: undefined, value: decision.value } as const;
-  return isWrapped ? { kind: 'txn', revision, succeeded: true, responses: [response] } : response;
+  const time = { leftMs: (info: LeaseInfo): number => control.leftMs(info) - aheadMs };
+  const refusalOf = (put: Command['operation'] | Operation): Response | undefined => {
+    const decision = put.kind === 'put' ? decideLimit(keyspace, time, put) : undefined;
+    if (decision === undefined || decision.put !== undefined) return undefined;
+    return { kind: 'put', revision, previous: undefined, value: decision.value };
+  };
+  if (operation.kind !== 'txn') return refusalOf(operation);
+  if (operation.compares.length > 0 || operation.failure.length > 0) return undefined;
+  const responses: Response[] = [];
+  for (const put of operation.success) {
+    const response = refusalOf(put);
+    if (response === undefined) return undefined;
+    responses.push(response);
+  }
+  return { kind: 'txn', revision, succeeded: true, responses };
 }
