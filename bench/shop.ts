@@ -88,14 +88,15 @@ async function run(cluster: ProcessCluster, backup: string): Promise<readonly st
   };
   const store = await library.connect(cluster.addresses());
   const failures: string[] = [];
-  let [visits, failed, isOver] = [0, 0, false];
+  const over = new AbortController();
+  let [visits, failed] = [0, 0];
   const onError = (error: unknown): void => {
     if (failed++ < 5) failures.push(String(error));
   };
   const shop = openShop(store, { ...SHOP, onError });
   const ended = shop.ended.catch(onError);
   const visitors = Array.from({ length: customers }, async () => {
-    while (!isOver) await shop.visit(visits++).catch(onError);
+    while (!over.signal.aborted) await shop.visit(visits++).catch(onError);
   });
   const lines: Sample[] = [];
   print(['seconds', 'visits', 'refused', ...FIGURES]);
@@ -112,7 +113,7 @@ async function run(cluster: ProcessCluster, backup: string): Promise<readonly st
       print([(performance.now() - startMs) / 1000, visits, failed, ...FIGURES.map((figure) => peak[figure])]);
     }
   } finally {
-    isOver = true;
+    over.abort();
     await Promise.all(visitors);
     await store.close();
     await ended;
@@ -132,7 +133,12 @@ try {
     command: () => [process.execPath, programOf(ROOT, 'quorate'), 'serve'],
     env: { QUORATE_BACKUP_URL: pathToFileURL(backup).href, QUORATE_BACKUP_KEEP: '1m' },
   });
-  const problems = await run(cluster, backup).finally(() => cluster.stop());
+  let problems: readonly string[];
+  try {
+    problems = await run(cluster, backup);
+  } finally {
+    await cluster.stop();
+  }
   console.log(problems.length === 0 ? 'No write was refused, and every figure has levelled off.' : problems.join('\n'));
   process.exitCode = problems.length === 0 ? 0 : 1;
 } finally {

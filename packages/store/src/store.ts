@@ -71,7 +71,6 @@ import type { Applied } from './write/applied.js';
 import { Control } from './write/control.js';
 import type { KeptReads } from './write/kept-results.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
-import { reachedResponse } from './write/limit-check.js';
 import { NumberedCommands } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { isUnhindered, runPlainPut } from './write/plain-put.js';
@@ -303,19 +302,6 @@ export class Store {
     const applied = this.#applyOnce(command, resultsMax, mayPostpone);
     if (this.#revision > before) rights.authors.note(before + 1, author);
     return applied;
-  }
-
-  /**
-   * Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Returns undefined
-   * for every other command. Changes nothing.
-   */
-  limitReached({ operation, author }: Command, timeMs: number): Response | undefined {
-    const at = { revision: this.#revision, aheadMs: Math.max(0, timeMs - this.timeMs) };
-    if (this.refusalOf(author, operation) !== undefined || this.#control.hasAlarm('corrupt')) return undefined;
-    const response = reachedResponse(this.keyspace, this.#control, operation, at);
-    const isValid =
-      response === undefined || operation.kind !== 'txn' || !validateOperation(operation, this.#txnOperationsMax);
-    return isValid ? response : undefined;
   }
 
   #applyOnce(command: Command, resultsMax: number, mayPostpone: boolean): Applied {

@@ -88,11 +88,10 @@ class Program {
   }
 
   async #finish(work: Promise<unknown>): Promise<void> {
-    let isOver = false;
-    const over = work.finally(() => (isOver = true));
-    over.catch(() => {});
-    for (await nextIteration(); !isOver; await nextIteration()) this.#cluster.step();
-    await over;
+    const state = { isOver: false };
+    void Promise.allSettled([work]).then(() => (state.isOver = true));
+    for (await nextIteration(); !state.isOver; await nextIteration()) this.#cluster.step();
+    await work;
   }
 
   /** The margin covers the phases of periodic work. One key a day would exceed it. */

@@ -1,9 +1,10 @@
 /** Decides a check of a rate limit by either algorithm: when it is applied, and at the leader before it is proposed. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import type { Command, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
+import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
 import type { Control } from './control.js';
 import { decideSlot, type LimitDecision } from './take-slot.js';
 import { decideToken } from './take-token.js';
+import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
 /** Returns undefined if the put checks no limit. */
 export function decideLimit(
@@ -17,14 +18,23 @@ export function decideLimit(
   return tokens === undefined ? undefined : decideToken(keyspace, time, put, { tokens, ttlMs });
 }
 
-/** Returns the response to an operation that only checks limits, if all of them are still reached in `aheadMs`. */
-export function reachedResponse(
-  keyspace: Keyspace,
-  control: Control,
-  operation: Command['operation'],
-  { revision, aheadMs }: { readonly revision: number; readonly aheadMs: number },
-): Response | undefined {
-  const time = { leftMs: (info: LeaseInfo): number => control.leftMs(info) - aheadMs };
+/** The part of Store that limitReached() reads. */
+interface Limited {
+  readonly keyspace: Keyspace;
+  readonly revision: number;
+  readonly timeMs: number;
+  lease(lease: LeaseId): LeaseInfo | undefined;
+  alarms(): readonly Alarm[];
+  refusalOf(author: Command['author'], operation: Command['operation']): string | undefined;
+}
+
+/** Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Changes nothing. */
+export function limitReached(store: Limited, { operation, author }: Command, timeMs: number): Response | undefined {
+  if (store.refusalOf(author, operation) !== undefined || store.alarms().some(({ alarm }) => alarm === 'corrupt'))
+    return undefined;
+  const { keyspace, revision } = store;
+  const nowMs = Math.max(timeMs, store.timeMs);
+  const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };
   const refusalOf = (put: Command['operation'] | Operation): Response | undefined => {
     const decision = put.kind === 'put' ? decideLimit(keyspace, time, put) : undefined;
     if (decision === undefined || decision.put !== undefined) return undefined;
@@ -38,5 +48,6 @@ export function reachedResponse(
     if (response === undefined) return undefined;
     responses.push(response);
   }
-  return { kind: 'txn', revision, succeeded: true, responses };
+  const isValid = validateOperation(operation, TXN_OPERATIONS_MAX) === undefined;
+  return isValid ? { kind: 'txn', revision, succeeded: true, responses } : undefined;
 }

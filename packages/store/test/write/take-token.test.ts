@@ -5,6 +5,7 @@ import { rounds } from '@quorate/testkit/common/rounds';
 import { load, platform, put, serialise, text } from '@quorate/testkit/common/store';
 import * as fc from 'fast-check';
 import { type Command, costOf, decodeCommand, encodeCommand, type Response, Store } from '../../src/index.js';
+import { limitReached } from '../../src/write/limit-check.js';
 
 const KEY = 'quorate/limits/a/bucket';
 let lastLease = 0n;
@@ -42,7 +43,7 @@ test('a bucket answers as a counter of tokens does, also across snapshots and be
         const isAllowed = parts >= perMs;
         if (isAllowed) parts -= perMs;
         const command = decodeCommand(platform, encodeCommand(platform, take(count, perMs, timeMs)));
-        const [early, revision] = [store.limitReached(command, timeMs), store.revision];
+        const [early, revision] = [limitReached(store, command, timeMs), store.revision];
         const { response } = store.apply(command);
         assert.equal(answerIn(response), isAllowed ? Math.floor(parts / perMs) : -Math.ceil((perMs - parts) / count));
         assert.deepEqual(early, isAllowed ? undefined : response);
@@ -57,11 +58,10 @@ test('a bucket answers as a counter of tokens does, also across snapshots and be
 test('the largest limit is exact, stays within its cost, and needs cluster version 7', () => {
   const store = newStore();
   const { bytes } = store;
-  const largest = (): Command => take(Number.MAX_SAFE_INTEGER, 9e12);
-  assert.equal(answerIn(store.apply(largest()).response), Number.MAX_SAFE_INTEGER - 1);
-  const data = encodeCommand(platform, largest());
+  assert.equal(answerIn(store.apply(take(Number.MAX_SAFE_INTEGER, 9e12)).response), Number.MAX_SAFE_INTEGER - 1);
+  const data = encodeCommand(platform, take(Number.MAX_SAFE_INTEGER, 9e12));
   assert.ok(store.bytes - bytes <= costOf(platform, data, () => 0).bytes);
-  assert.equal(answerIn(store.apply(largest()).response), Number.MAX_SAFE_INTEGER - 2);
+  assert.equal(answerIn(store.apply(take(Number.MAX_SAFE_INTEGER, 9e12)).response), Number.MAX_SAFE_INTEGER - 2);
   assert.equal(data[0], 7);
 });
 

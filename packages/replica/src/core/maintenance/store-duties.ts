@@ -20,6 +20,7 @@ import {
 } from '@quorate/store';
 import { LIGHT_KEY_LEASE_VERSION } from '@quorate/store/keyspace/leases';
 import type { MarkerPuts } from '@quorate/store/write/cost';
+import { limitReached } from '@quorate/store/write/limit-check';
 import { hasRoomForSlot } from '@quorate/store/write/take-slot';
 import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
@@ -310,7 +311,7 @@ export class StoreDuties {
    * For the same reason, an earlier attempt of this check that is still in the log will be refused too.
    */
   #limitReached(store: Store, command: Command): Result<Response> | undefined {
-    const response = store.limitReached(command, this.#owner.time.nowMs);
+    const response = limitReached(store, command, this.#owner.time.nowMs);
     return response && success(response);
   }
 
