@@ -273,9 +273,14 @@ export class Store {
 
   /**
    * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
-   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines. Granted leases must have expired by `grantedMs`.
+   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
    */
-  leasesDue(timeMs: number, max: number, grantedMs: number = timeMs): LeaseId[] {
+  leasesDue(timeMs: number, max: number): LeaseId[] {
+    return this.#control.due(timeMs, timeMs, max);
+  }
+
+  /** Like leasesDue(), but granted leases must have expired by `grantedMs`. */
+  keyLeasesDue(timeMs: number, max: number, grantedMs: number): LeaseId[] {
     return this.#control.due(timeMs, grantedMs, max);
   }
 

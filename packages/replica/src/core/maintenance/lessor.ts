@@ -104,7 +104,7 @@ export class Lessor {
     // A lease and its key count as two.
     const extra = 2 * Math.min(newLeases, EXPIRY_MATCHED_MAX);
     const max = entryMax + extra;
-    const due = isGrace ? store.leasesDue(nowMs, max, this.#gracelessMs) : store.leasesDue(nowMs, max);
+    const due = isGrace ? store.keyLeasesDue(nowMs, max, this.#gracelessMs) : store.leasesDue(nowMs, max);
     for (const lease of store.abandonedLeases(EXPIRED_AT_ONCE_MAX + extra - due.length)) due.push(lease);
     if (due.length === 0 && (isGrace || nowMs - store.timeMs < TIME_MARK_MS)) return;
     const { grants } = store.keyspace.leases;

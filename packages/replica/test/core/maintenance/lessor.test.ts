@@ -8,7 +8,7 @@ import { Lessor } from '../../../src/core/maintenance/lessor.js';
 const OPTIONS = { tickMs: 10, heartbeatTicks: 1, electionTicks: 10 };
 const ELECTION_MS = OPTIONS.electionTicks * OPTIONS.tickMs;
 
-const leasesDue = (_timeMs: number, _max: number, grantedMs = 0): readonly LeaseId[] => (grantedMs < 0 ? [] : [1n]);
+const leasesDue = (): readonly LeaseId[] => [1n];
 
 /** A leader with one expired lease. The leader's proposals are never applied. */
 class Leader {
@@ -21,6 +21,7 @@ class Leader {
       nextLeaseDeadline: () => 0,
       timeMs: 0,
       leasesDue,
+      keyLeasesDue: () => [],
       keyspace: { leases: { grants: 0 } },
       abandonedLeases: () => [],
     };
