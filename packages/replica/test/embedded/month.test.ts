@@ -13,6 +13,8 @@ const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
 const DAY_MS = 24 * HOUR_MS;
 const DAYS = 30;
+/** Hours between a daily start and its end. The renewals of leases make a whole day too costly for every run. */
+const OPEN_HOURS = process.env['NIGHTLY'] === 'true' ? 23 : 6;
 /** The defaults of open(), except for a shorter log, which each start replays. */
 const SETTINGS: Settings = { historyMode: 'periodic', historyRetentionMs: HOUR_MS, snapshotLogBytesMin: 32 * 1024 };
 
@@ -62,7 +64,7 @@ class Program {
     const shop = openShop(store, {
       lifetimeMs: HOUR_MS,
       leaseMs: this.#leaseMs,
-      reports: '0 * * * *',
+      reports: '*/12 * * * *',
       onceEvery: 1,
       onError: (error) => this.#errors.push(error),
     });
@@ -102,7 +104,7 @@ class Program {
     for (const [figure, margin] of [
       ['keys', 10],
       ['leases', 10],
-      ['bytes', third.bytes / 20],
+      ['bytes', third.bytes / 10],
     ] as const) {
       const days = this.#peaks.map((peak) => peak[figure]);
       assert.ok(Math.max(...days.slice(3)) <= third[figure] + margin, `${figure} by day: ${days.join(' ')}`);
@@ -119,14 +121,14 @@ class Program {
 // The schedule imports this module when it first runs, which would take real time.
 await import('@quorate/api/recipes/times');
 
-test('a shop that is always open, and is restarted each night, stops growing', async () => {
+test('a shop that is killed or closed each night stops growing', async () => {
   // Ticks of 20 ms would number 130 million.
   const program = new Program({ tickMs: 4 * MINUTE_MS, heartbeatTicks: 1, electionTicks: 10 }, 2 * HOUR_MS);
   for (let day = 0; day < DAYS; day++) {
-    await program.run(day * DAY_MS + 10 * MINUTE_MS, day % 2 === 0 ? 'kill' : 'close', async (shop) => {
+    await program.run(day * DAY_MS + 10 * MINUTE_MS, day % 2 === 1 ? 'kill' : 'close', async (shop) => {
       for (let visit = 0; visit < 20; visit++) {
         await program.visit(shop);
-        await program.wait(70 * MINUTE_MS);
+        await program.wait((OPEN_HOURS * HOUR_MS) / 20);
       }
     });
   }

@@ -89,7 +89,7 @@ export function once(setting: Setting): Crew {
   };
 }
 
-/** Checks that no time window exceeds the rate limit. A call counts toward a window only if it both began and ended in that window. */
+/** Checks that no time window exceeds either kind of rate limit. A call counts toward a window only if it both began and ended in that window. */
 export function rateLimit(setting: Setting): Crew {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
@@ -98,11 +98,11 @@ export function rateLimit(setting: Setting): Crew {
     processes: 4,
     program: async (store) => {
       await setting.sleep(store, setting.random() * 500);
-      const beginMs = setting.nowMs();
-      const isBucket = setting.random() < 0.5;
-      const algorithm = isBucket ? 'token-bucket' : 'sliding-window';
-      const result = await store.rateLimit(algorithm, { count, perMs, algorithm });
-      if (result.allowed) (isBucket ? tokens : allowed).push({ beginMs, endMs: setting.nowMs() });
+      for (const algorithm of ['sliding-window', 'token-bucket'] as const) {
+        const beginMs = setting.nowMs();
+        const result = await store.rateLimit('calls', { count, perMs, algorithm });
+        if (result.allowed) (algorithm === 'token-bucket' ? tokens : allowed).push({ beginMs, endMs: setting.nowMs() });
+      }
     },
     judge: () => {
       // Skip this check if clocks drift too much. The rate limit is measured on the leader's clock, and a fast clock would allow extra
