@@ -279,9 +279,9 @@ export class Store {
     return this.#control.due(timeMs, timeMs, max);
   }
 
-  /** Like leasesDue(), for the leases of keys with a TTL only. */
-  keyLeasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#control.due(timeMs, Number.NEGATIVE_INFINITY, max);
+  /** Like leasesDue(), but granted leases must have expired by `grantedMs`. */
+  keyLeasesDue(timeMs: number, max: number, grantedMs: number): LeaseId[] {
+    return this.#control.due(timeMs, grantedMs, max);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */

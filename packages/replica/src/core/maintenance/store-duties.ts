@@ -20,6 +20,7 @@ import {
 } from '@quorate/store';
 import { LIGHT_KEY_LEASE_VERSION } from '@quorate/store/keyspace/leases';
 import type { MarkerPuts } from '@quorate/store/write/cost';
+import { limitReached } from '@quorate/store/write/limit-check';
 import { hasRoomForSlot } from '@quorate/store/write/take-slot';
 import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
@@ -98,9 +99,11 @@ export class StoreDuties {
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
+  readonly #startDateMs: number;
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
+  #marksUnderWay = 0;
   #isCompacting = false;
   #isAlarming = false;
   #isReporting = false;
@@ -109,6 +112,7 @@ export class StoreDuties {
   constructor(options: StoreDutiesOptions, owner: StoreDutiesOwner) {
     this.#options = options;
     this.#owner = owner;
+    this.#startDateMs = owner.calendar.dateMs();
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
     this.#reservations = new Reservations(owner.platform, () => owner.store());
@@ -121,6 +125,7 @@ export class StoreDuties {
       store: () => owner.store(),
       leaderTerm: () => this.#term(),
       isHolding: () => this.overdue.isHolding,
+      hasPeers: () => this.#hasPeers,
       propose: (leases, over) => {
         const timeMs = owner.time.nowMs;
         return this.#propose({ kind: 'lease-expire', leases, timeMs }, over);
@@ -130,7 +135,16 @@ export class StoreDuties {
       ...owner,
       self: options.memberId,
       config: () => owner.raft.config,
-      propose: (date) => this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, () => {}),
+      propose: (date) => {
+        const over = (): void => {
+          this.#marksUnderWay--;
+          // A store that is opened for a moment may be closed before the next tick.
+          if (date.skippedMs > 0) this.#lessor.tick();
+        };
+        const isProposed = this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, over);
+        if (isProposed) this.#marksUnderWay++;
+        return isProposed;
+      },
     });
     this.dateEntries = new DateEntries(owner);
     this.overdue = new OverdueKeys({
@@ -175,7 +189,9 @@ export class StoreDuties {
   stampMs(data: Uint8Array): number | undefined {
     const term = this.#term();
     if (term === undefined) return undefined;
-    const needsMark = putsWithTtl(data) || this.#hasKeysWithTtl;
+    // From version 7 on, a mark also ages granted leases. It must precede their grant, or an earlier outage would count against them.
+    const needsMark =
+      this.#owner.store().clusterVersion >= SEVENTH_VERSION || putsWithTtl(data) || this.#hasKeysWithTtl;
     return needsMark && !this.dates.mark(term) ? undefined : this.#owner.time.nowMs;
   }
 
@@ -191,6 +207,7 @@ export class StoreDuties {
     if (isNew) this.#leaderSinceTick = nowTick;
     this.#leaderTerm = term;
     const store = this.#owner.store();
+    if (isNew) this.#history.recall(store, this.#startDateMs);
     this.#history.sample(store, this.#owner.clock.nowMs());
     this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
@@ -245,6 +262,7 @@ export class StoreDuties {
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
    * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
+   * Also responds to the check of a rate limit that is reached.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
@@ -273,6 +291,8 @@ export class StoreDuties {
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
       if (refusal !== undefined) return refusal;
     }
+    const reached = cost.command && this.#limitReached(store, cost.command);
+    if (reached !== undefined && this.#isCurrent(data)) return reached;
     const refusal =
       (cost.markers && this.#checkMarkers(store, cost.markers)) ??
       (cost.slots && this.#checkSlots(store, cost.slots)) ??
@@ -280,10 +300,25 @@ export class StoreDuties {
     if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
     if (verdict === 'wait') return verdict;
-    if (verdict === 'refused') return success(NO_SPACE);
+    if (verdict === 'refused') return reached ?? success(NO_SPACE);
     if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
     reservations.reserve(cost, raft.lastIndex + 1);
     return undefined;
+  }
+
+  /**
+   * A refusal needs no quorum. Checks that this member has not seen, also those of a later leader, can only have used up more of the limit.
+   * For the same reason, an earlier attempt of this check that is still in the log will be refused too.
+   */
+  #limitReached(store: Store, command: Command): Result<Response> | undefined {
+    const response = limitReached(store, command, this.#owner.time.nowMs);
+    return response && success(response);
+  }
+
+  /** Whether the store has every write that a caller may know of, such as the deletion of a limit's keys, and all time that has passed. */
+  #isCurrent(data: Uint8Array): boolean {
+    const { commit, core } = this.#owner.raft;
+    return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#marksUnderWay === 0;
   }
 
   /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
@@ -318,6 +353,11 @@ export class StoreDuties {
     return raft.role === 'leader' && this.#owner.appliedTerm() === raft.term ? raft.term : undefined;
   }
 
+  get #hasPeers(): boolean {
+    const { voters, votersOutgoing, learners } = this.#owner.raft.config;
+    return voters.length + votersOutgoing.length + learners.length > 1;
+  }
+
   get #reportTicks(): number {
     return this.#options.electionTicks;
   }
@@ -336,8 +376,11 @@ export class StoreDuties {
   /** The oldest revisions that are still needed by any watcher in the cluster. */
   #needed(): NeededRevisions {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
-    if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
+    const isNew = this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks;
+    if (isNew && this.#hasPeers) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
+    // A member without peers may be closed before that time is over, at every start.
+    if (isNew) return { revision: lowest(revision, this.#history.recalled) };
     for (const [member, report] of this.#reports) {
       if (report.untilTick < this.#nowTick) this.#reports.delete(member);
       else {

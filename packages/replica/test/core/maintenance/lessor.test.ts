@@ -31,6 +31,7 @@ class Leader {
       store: () => store as unknown as Store,
       leaderTerm: () => 1,
       isHolding: () => false,
+      hasPeers: () => true,
       propose: () => {
         this.proposals += 1;
         return false;

@@ -1,0 +1,53 @@
+/** Decides a check of a rate limit by either algorithm: when it is applied, and at the leader before it is proposed. */
+import type { Keyspace } from '../keyspace/keyspace.js';
+import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
+import type { Control } from './control.js';
+import { decideSlot, type LimitDecision } from './take-slot.js';
+import { decideToken } from './take-token.js';
+import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
+
+/** Returns undefined if the put checks no limit. */
+export function decideLimit(
+  keyspace: Keyspace,
+  time: Pick<Control, 'leftMs'>,
+  put: PutOperation,
+): LimitDecision | undefined {
+  if (put.update === undefined) return undefined;
+  const { slots, tokens, ttlMs } = put.update;
+  if (slots !== undefined) return decideSlot(keyspace, time, put, { slots, ttlMs });
+  return tokens === undefined ? undefined : decideToken(keyspace, time, put, { tokens, ttlMs });
+}
+
+/** The part of Store that limitReached() reads. */
+interface Limited {
+  readonly keyspace: Keyspace;
+  readonly revision: number;
+  readonly timeMs: number;
+  lease(lease: LeaseId): LeaseInfo | undefined;
+  alarms(): readonly Alarm[];
+  refusalOf(author: Command['author'], operation: Command['operation']): string | undefined;
+}
+
+/** Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Changes nothing. */
+export function limitReached(store: Limited, { operation, author }: Command, timeMs: number): Response | undefined {
+  if (store.refusalOf(author, operation) !== undefined || store.alarms().some(({ alarm }) => alarm === 'corrupt'))
+    return undefined;
+  const { keyspace, revision } = store;
+  const nowMs = Math.max(timeMs, store.timeMs);
+  const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };
+  const refusalOf = (put: Command['operation'] | Operation): Response | undefined => {
+    const decision = put.kind === 'put' ? decideLimit(keyspace, time, put) : undefined;
+    if (decision === undefined || decision.put !== undefined) return undefined;
+    return { kind: 'put', revision, previous: undefined, value: decision.value };
+  };
+  if (operation.kind !== 'txn') return refusalOf(operation);
+  if (operation.compares.length > 0 || operation.failure.length > 0) return undefined;
+  const responses: Response[] = [];
+  for (const put of operation.success) {
+    const response = refusalOf(put);
+    if (response === undefined) return undefined;
+    responses.push(response);
+  }
+  const isValid = validateOperation(operation, TXN_OPERATIONS_MAX) === undefined;
+  return isValid ? { kind: 'txn', revision, succeeded: true, responses } : undefined;
+}
