@@ -218,12 +218,9 @@ export class Judge {
   #isForMarkers(lease: LeaseId): boolean {
     const span = this.#leases.span(lease);
     if (span === undefined || !mayHaveMarkers(span)) return false;
-    let hasKeys = false;
-    for (const key of this.#leases.keysOf(lease)) {
-      if (!hasOnlyMarkers({ key, rangeEnd: undefined })) return false;
-      hasKeys = true;
-    }
-    return hasKeys;
+    const [first] = this.#leases.keysOf(lease);
+    if (first === undefined || !hasOnlyMarkers({ key: first, rangeEnd: undefined })) return false;
+    return this.#holdsForLease(lease, hasOnlyMarkers);
   }
 
   get #knowsRecipes(): boolean {
@@ -238,7 +235,7 @@ export class Judge {
     // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked one by one.
     const span = this.#leases.span(lease);
     if (span === undefined || holds(span)) return true;
-    for (const key of this.#leases.keysOf(lease)) if (!holds({ key, rangeEnd: undefined })) return false;
+    for (const key of this.#leases.keysOf(lease, holds)) if (!holds({ key, rangeEnd: undefined })) return false;
     return true;
   }
 

@@ -65,10 +65,12 @@ export class Keyspace {
   readonly judgedLeases: LeaseKeys = {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
-    keysOf: (lease) =>
-      this.leases.visitKeys(lease, () => {
+    keysOf: (lease, isSkipped) => {
+      const count = (): void => {
         this.workBytes += PERMISSION_WORK_BYTES;
-      }),
+      };
+      return this.leases.visitKeys(lease, count, isSkipped);
+    },
   };
   /** Bytes of all history that the sweep has freed. */
   #freedBytes = 0;

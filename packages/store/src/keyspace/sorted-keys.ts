@@ -5,7 +5,7 @@
  * just one key, and a Tree needs several times as much memory to hold a single key.
  */
 
-import type { Key } from '../model/types.js';
+import type { Key, KeyRange } from '../model/types.js';
 import { lowerBound } from './tree.js';
 
 export const BLOCK_KEYS_MAX = 128;
@@ -76,6 +76,20 @@ export class SortedKeys {
   /** Yields the keys in ascending order. Deleting keys during iteration is safe, but a deleted key may still be yielded. */
   *[Symbol.iterator](): Generator<Key, void> {
     for (const block of this.#blocks.slice()) yield* block;
+  }
+
+  /** Like the iterator, but leaves out each run of keys whose range `isSkipped`. It halves the runs, so a few ranges take few calls. */
+  except(isSkipped: (range: KeyRange) => boolean): Generator<Key, void> {
+    const blocks = this.#blocks.slice();
+    function* visit(from: number, end: number): Generator<Key, void> {
+      const [first, last] = [blocks[from], blocks[end - 1]];
+      if (first === undefined || isSkipped({ key: first[0] as Key, rangeEnd: `${last?.at(-1)}\0` })) return;
+      if (end - from === 1) return yield* first;
+      const middle = (from + end) >>> 1;
+      yield* visit(from, middle);
+      yield* visit(middle, end);
+    }
+    return visit(0, blocks.length);
   }
 
   /** Index of the last block that begins at or before `key`; 0 if there is none. */

@@ -426,7 +426,8 @@ export interface StoreEvent {
 
 /** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
 export interface LeaseKeys {
-  keysOf(lease: LeaseId): Iterable<Key>;
+  /** May leave out the keys of any range that `isSkipped`. */
+  keysOf(lease: LeaseId, isSkipped?: (range: KeyRange) => boolean): Iterable<Key>;
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;

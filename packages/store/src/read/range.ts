@@ -1,7 +1,7 @@
 /** Reads a range of keys at a revision, by the rules [E1] to [E6]. */
 
 import { newestVersion } from '../keyspace/tree.js';
-import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
 import type { ErrorResponse, KeyValue, RangeOperation, RangeResponse } from '../model/types.js';
 import { hasFilters, RangeWalk } from './range-walk.js';
 import type { ReadView } from './read-view.js';
@@ -15,32 +15,33 @@ export function checkRevision(revision: number, current: number, compactRevision
 
 /**
  * Reads a range synchronously, in one call. Reading stops after `resultsMax` key-values, so treat a response with that many as incomplete.
+ * `onScan` gets the number of steps that have returned no key-value.
  */
 export function readRange(
   view: ReadView,
   operation: RangeOperation,
   resultsMax: number = Number.POSITIVE_INFINITY,
+  onScan?: (steps: number) => void,
 ): RangeResponse | ErrorResponse {
   const refusal = checkRevision(operation.revision, view.revision, view.compactRevision);
   if (refusal !== undefined) return refusal;
   const keyValues: KeyValue[] = [];
-  const { key, rangeEnd, countOnly, keysOnly } = operation;
-  if (rangeEnd === undefined && (countOnly || !hasFilters(operation))) {
-    const version = versionOf(view, operation);
-    const count = version === NO_VERSION ? 0 : 1;
+  const { key, countOnly, keysOnly } = operation;
+  if (isLookup(operation) && (countOnly || !hasFilters(operation))) {
+    const version = newestVersion(view.root, view.record.versions, key);
+    const count = version === NO_VERSION || isTombstone(version) ? 0 : 1;
     if (count > 0 && !countOnly) keyValues.push(view.record.keyValue(key, version, keysOnly));
     return { kind: 'range', revision: view.revision, keyValues, more: false, count };
   }
   const walk = new RangeWalk(view, operation);
   while (!walk.isDone && keyValues.length < resultsMax) if (walk.step()) keyValues.push(walk.keyValue());
+  onScan?.(walk.work - keyValues.length);
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
 }
 
-/** Looks up a single key's version at the operation's revision. This is the fast path that most reads take. */
-function versionOf({ root, record }: ReadView, { key, revision }: RangeOperation): Version {
-  const newest = newestVersion(root, record.versions, key);
-  const version = revision <= 0 ? newest : record.versions.at(newest, revision);
-  return isTombstone(version) ? NO_VERSION : version;
+/** Whether the read takes one search of the tree, as most do. An earlier revision of one key may lie behind a million versions. */
+export function isLookup({ rangeEnd, revision }: RangeOperation): boolean {
+  return rangeEnd === undefined && revision <= 0;
 }
 
 /**

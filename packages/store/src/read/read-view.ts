@@ -28,12 +28,11 @@ export function countLatest(root: Node, versions: Versions, range: KeyRange): nu
   return range.key < end ? rank(root, versions, end) - rank(root, versions, range.key) : 0;
 }
 
-/** Number of keys, live or deleted, that a Cursor passes in the range. Visits each leaf, but only the keys at the range's ends. */
-export function countEntries(root: Node, versions: Versions, range: KeyRange, isLiveOnly: boolean): number {
+/** Number of keys, live or deleted, that a Cursor for live keys passes in the range. Visits each leaf, but only the keys at the range's ends. */
+export function countEntries(root: Node, versions: Versions, range: KeyRange): number {
   const count = (from: Node, start: Key | undefined, end: Key | undefined): number => {
-    if (isLiveOnly && from.live === 0) return 0;
-    // A pending deletion has not changed the number of keys, and opening it would write every tombstone.
-    if (from.mark !== undefined) return count(from.mark.source, start, end);
+    if (from.live === 0) return 0;
+    // A node with a pending deletion has the same entries, so it need not be opened.
     const { children, separators, versions: entries } = from;
     if (children === undefined) {
       const last = end === undefined ? entries.length : versions.lowerBound(entries, end);

@@ -145,6 +145,15 @@ export class IntervalTree<Item> {
     findBelow(this.#root, key, found);
   }
 
+  get(start: Key, end: Key | undefined): Item | undefined {
+    for (let node = this.#root; node !== undefined; ) {
+      const order = compare({ start, end }, node);
+      if (order === 0) return node.item;
+      node = order < 0 ? node.left : node.right;
+    }
+    return undefined;
+  }
+
   /** Whether any interval contains the key. Unlike find(), this does not visit them all. */
   has(key: Key): boolean {
     return hasBelow(this.#root, key);

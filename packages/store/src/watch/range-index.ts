@@ -1,11 +1,19 @@
 /** Maps key ranges to items, one item per range. Single keys are stored in a Map, and other ranges in an interval tree. */
-import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
+import { endOf } from '../keyspace/cursor.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { IntervalTree } from './interval-tree.js';
 
+/** V8 hashes longer strings by their length alone, so a Map of them takes quadratic time. */
+export const HASHED_CHARS_MAX = 16_383;
+
+function isInMap({ key, rangeEnd }: KeyRange): boolean {
+  return rangeEnd === undefined && key.length <= HASHED_CHARS_MAX;
+}
+
 export class RangeIndex<Item extends KeyRange> {
   readonly #keys: Map<Key, Item> = new Map();
-  readonly #ranges: Map<string, Item> = new Map();
+  /** The items of the tree, which cannot be changed during an iteration. */
+  readonly #ranges: Set<Item> = new Set();
   readonly #tree: IntervalTree<Item> = new IntervalTree();
 
   get size(): number {
@@ -14,27 +22,25 @@ export class RangeIndex<Item extends KeyRange> {
 
   /** Returns the item whose range equals the given range, if any. */
   get(range: KeyRange): Item | undefined {
-    return range.rangeEnd === undefined
-      ? this.#keys.get(range.key)
-      : this.#ranges.get(nameOf(range.key, range.rangeEnd));
+    return isInMap(range) ? this.#keys.get(range.key) : this.#tree.get(range.key, endOf(range));
   }
 
   /** Adds an item. Its range must be new. */
   add(item: Item): void {
-    if (item.rangeEnd === undefined) {
+    if (isInMap(item)) {
       this.#keys.set(item.key, item);
     } else {
-      this.#ranges.set(nameOf(item.key, item.rangeEnd), item);
-      this.#tree.insert(item.key, endOf(item.rangeEnd), item);
+      this.#ranges.add(item);
+      this.#tree.insert(item.key, endOf(item), item);
     }
   }
 
   remove(item: Item): void {
-    if (item.rangeEnd === undefined) {
+    if (isInMap(item)) {
       this.#keys.delete(item.key);
     } else {
-      this.#ranges.delete(nameOf(item.key, item.rangeEnd));
-      this.#tree.remove(item.key, endOf(item.rangeEnd));
+      this.#ranges.delete(item);
+      this.#tree.remove(item.key, endOf(item));
     }
   }
 
@@ -53,15 +59,6 @@ export class RangeIndex<Item extends KeyRange> {
   /** Yields all items. The caller may remove items while it iterates. */
   *all(): IterableIterator<Item> {
     yield* this.#keys.values();
-    yield* this.#ranges.values();
+    yield* this.#ranges;
   }
-}
-
-/** Converts a range's end for the interval tree, which represents an unbounded end as undefined. */
-function endOf(rangeEnd: Key): Key | undefined {
-  return rangeEnd === EVERY_KEY_FROM ? undefined : rangeEnd;
-}
-
-function nameOf(key: Key, rangeEnd: Key): string {
-  return `${key.length}:${key}${rangeEnd}`;
 }

@@ -15,10 +15,12 @@
  */
 import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
 import type { Store } from '../store.js';
+import { HASHED_CHARS_MAX } from './range-index.js';
 import type { WatchEvent, Watcher, WatchHubOwner, WatchOptions, WatchSink } from './types.js';
 
 /** Maximum number of keys that are read to find a queue's places. The read takes one turn, and other requests wait for it. */
 const KEYS_MAX = 50_000;
+const LEASE_DIGITS_MAX = 16;
 const HEX_DIGITS = /^[0-9a-f]{1,16}$/;
 const NO_VALUE = new Uint8Array(0);
 
@@ -56,6 +58,7 @@ export class WaitQueues {
   wait({ key, rangeEnd, startRevision, holdersMax = 0 }: WatchOptions, sink: WatchSink): Watcher | undefined {
     if (holdersMax <= 0 || startRevision === 0 || !key.endsWith('/') || rangeEnd !== `${key.slice(0, -1)}0`)
       return undefined;
+    if (key.length + LEASE_DIGITS_MAX > HASHED_CHARS_MAX) return undefined;
     this.#queues.get(key)?.endIfUnused(holdersMax);
     const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
     if (queue?.holdersMax !== holdersMax) return undefined;

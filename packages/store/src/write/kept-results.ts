@@ -8,7 +8,7 @@ import { ByteWriter } from '../bytes/bytes.js';
 import { decodeResponse, responseBytesMax, writeWholeResponse } from '../codec/response.js';
 import type { Platform } from '../model/platform.js';
 import type { Command, RangeOperation, RangeResponse, Response, Ticket } from '../model/types.js';
-import { readRange } from '../read/range.js';
+import { isLookup, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 
 export const KEPT_BYTES_MAX: number = 64 * 1024;
@@ -37,8 +37,8 @@ export class KeptReads {
 }
 
 function keysVisitedBy({ root, record }: ReadView, operation: RangeOperation): number {
-  if (operation.rangeEnd === undefined) return 0;
-  // Nothing bounds the keys that a range had at an earlier revision, or the bytes that a sort by value compares.
+  if (isLookup(operation)) return 0;
+  // Nothing bounds the keys and versions before an earlier revision, or the bytes that a sort by value compares.
   if (operation.revision > 0 || operation.sortTarget === 'value') return Number.POSITIVE_INFINITY;
   return operation.countOnly ? 0 : countLatest(root, record.versions, operation);
 }

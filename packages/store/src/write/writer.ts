@@ -34,7 +34,7 @@ import {
   type WriteLimits,
 } from '../model/types.js';
 import { CommandReads, type LongAnswer, unreadRange, type WalkNow } from '../read/long-response.js';
-import { checkRevision, readRange } from '../read/range.js';
+import { checkRevision, isLookup, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 import type { Applied } from './applied.js';
 import type { Control } from './control.js';
@@ -71,6 +71,11 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
+/** Steps, of about 100 ms in all, after which a command reads no more. Its longest read does not count, so that one works in any store. */
+const SCAN_STEPS_MAX = 1_000_000;
+/** Bytes of a key that count as one more result. A response copies its keys, and shares its values with the store. */
+const RESULT_KEY_BYTES = 256;
+
 /** Settings that limit the events and results that a command returns. See Store.watchedWithin, Store.eventsMax, Store.deferredKeysMin and Store.apply(). */
 export interface OutputDemand {
   /** Returns the watched parts of a range. Undefined if the caller wants no events. */
@@ -93,6 +98,9 @@ export class Writer {
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
   #reads: CommandReads | undefined;
+  /** Steps of the reads that were not postponed, and of the longest of them. */
+  #scanned = 0;
+  #longestScan = 0;
   /** True if the command's deletions exceeded Store.eventsMax. The list of events is then incomplete. */
   hasTooManyEvents = false;
   readonly #limits: WriteLimits | undefined;
@@ -319,14 +327,17 @@ export class Writer {
     const kept = this.#demand.kept?.read(this.#view, operation);
     if (kept !== undefined) return kept;
     // Even a range with one result may visit a million keys to select that result.
-    if (this.#demand.resultsMax <= 0 && operation.rangeEnd !== undefined) {
-      this.#takeResults(1);
+    if (!isLookup(operation) && (this.#demand.resultsMax <= 0 || this.#scanned - this.#longestScan > SCAN_STEPS_MAX)) {
+      this.#takeResults(this.#demand.resultsMax + 1);
       return unreadRange(this.revisionNow);
     }
-    const reads = this.#readsFor(operation);
-    const read = reads?.read(this.#view, operation) ?? readRange(this.#view, operation, this.#resultsLeft + 1);
+    const reads = this.#readsFor(isLookup(operation));
+    const read =
+      reads?.read(this.#view, operation) ??
+      readRange(this.#view, operation, this.#resultsLeft + 1, (steps) => this.#countScan(steps));
     if ('kind' in read) {
-      if (read.kind === 'range') this.#resultsLeft -= read.keyValues.length;
+      if (read.kind === 'range')
+        for (const { key } of read.keyValues) this.#takeResults(1 + Math.floor(key.length / RESULT_KEY_BYTES));
       return read;
     }
     const response = unreadRange(this.revisionNow);
@@ -334,15 +345,22 @@ export class Writer {
     return response;
   }
 
+  /** A caller without a limit on results does not expect an incomplete response. */
+  #countScan(steps: number): void {
+    if (this.#demand.resultsMax === Number.POSITIVE_INFINITY) return;
+    this.#scanned += steps;
+    this.#longestScan = Math.max(this.#longestScan, steps);
+  }
+
   get #view(): ReadView {
-    const { tree, record } = this.#keyspace;
-    return { root: tree.root, record, revision: this.revisionNow, compactRevision: this.#compactRevision };
+    const { tree, record, compareValues: compare } = this.#keyspace;
+    return { root: tree.root, record, compare, revision: this.revisionNow, compactRevision: this.#compactRevision };
   }
 
   /** Returns undefined if reading the range cannot be postponed. */
-  #readsFor({ rangeEnd }: KeyRange): CommandReads | undefined {
+  #readsFor(isShort: boolean): CommandReads | undefined {
     const { walkNow } = this.#demand;
-    if (rangeEnd === undefined || walkNow === undefined) return undefined;
+    if (isShort || walkNow === undefined) return undefined;
     this.#reads ??= new CommandReads(walkNow);
     return this.#reads;
   }
@@ -407,7 +425,7 @@ export class Writer {
   delete(operation: DeleteOperation): DeleteResponse {
     if (!operation.returnPrevious) return this.#delete(operation);
     const range = rangeOf(operation.key, operation.rangeEnd);
-    const reads = this.#readsFor(operation);
+    const reads = this.#readsFor(operation.rangeEnd === undefined);
     const read = this.#demand.kept?.read(this.#view, range) ?? reads?.read(this.#view, range);
     if (read === undefined) return this.#delete(operation);
     const response = this.#delete({ ...operation, returnPrevious: false });

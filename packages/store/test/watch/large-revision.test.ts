@@ -6,6 +6,7 @@ import { type MemberStore, openStandalone } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
 import { del, load, put, serialise, sweepAll } from '@quorate/testkit/common/store';
 import { ConvertedEvents, type WatchEvent, type WatchLimits } from '../../src/index.js';
+import { HASHED_CHARS_MAX } from '../../src/watch/range-index.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
 const KEYS = 1000;
@@ -299,3 +300,17 @@ for (const [eventsPerRevisionMax, served] of [
     assert.deepEqual([turns >= 15, reached(), bench.hub.stats.watchers], [true, served, served + 1]);
   });
 }
+
+test('keys that are too long for a hash table are watched like others', () => {
+  const bench = new Bench();
+  const keys = ['1', '2'].map((last) => 'k'.repeat(HASHED_CHARS_MAX) + last);
+  const sinks = keys.map(() => new Recorder());
+  const watchers = keys.map((key, at) => bench.watch(watchOf(key, undefined), sinks[at] as Recorder));
+  for (const key of keys) bench.apply(put(key, 'v'));
+  watchers[0]?.watcher.close();
+  for (const key of keys) bench.apply(put(key, 'v'));
+  assert.deepEqual(
+    sinks.map(({ revisions }) => revisions),
+    [[2], [3, 5]],
+  );
+});

@@ -83,7 +83,7 @@ export function answerTooLarge(bytes: number, bytesMax: number): Failure {
 }
 
 export function tooManyResults(resultsMax: number): Failure {
-  const limit = `${resultsMax} key-values, the most that this member's JavaScript heap allows: ask for fewer`;
+  const limit = `${resultsMax} key-values, the most that this member's JavaScript heap allows, or takes too long to read: ask for fewer`;
   return failure('answer-too-large', 'unknown', `applied, but its answer has more than ${limit}`);
 }
 

@@ -159,7 +159,7 @@ describe('the leases of a user', () => {
     assert.deepEqual(outcomes, ['put', ...Array(5).fill('lease')]);
   });
 
-  it('count as work when each key of a lease is checked for a permission', () => {
+  it('count as work when keys of a lease are checked for a permission', () => {
     const cluster = guarded();
     const change = { kind: 'auth', change: 'grant-permission', role: 'writer', type: 'write' } as const;
     as(cluster, 'root', [{ ...change, key: 'x', rangeEnd: 'y' }]);
@@ -169,15 +169,16 @@ describe('the leases of a user', () => {
     const { state } = cluster.theLeader.replica ?? assert.fail();
     const { workBytes } = state;
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
-    assert.equal(state.workBytes - workBytes, 16_000);
+    // Only the 89 keys of the block that spans both permissions are checked one by one.
+    assert.equal(state.workBytes - workBytes, 16 * 89);
   });
 
   it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
     const puts = timed(1_000).map(({ key }) => leased(key));
-    // The first permission covers the lease's span, so its first key decides. With the second, each key needs a check.
+    // The first permission covers the lease's span, so its first key decides. With the second, the keys of one block need a check.
     for (const [key, visits] of [
       ['k', 1],
-      ['x', 1 + 1_001],
+      ['x', 1 + 90],
     ] as const) {
       const cluster = guarded();
       as(cluster, 'root', [

@@ -26,6 +26,7 @@ import {
   type TxnOperation,
   unreadRange,
 } from '@quorate/store';
+import { isLookup } from '@quorate/store/read/range';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
@@ -118,7 +119,7 @@ export class KvService {
   }
 
   #answerRange(operation: RangeOperation, reply: Reply<RangeResponse>): void {
-    if (operation.rangeEnd !== undefined) {
+    if (!isLookup(operation)) {
       this.#whenSortable([operation], reply, (reservation) => this.#list(operation, reply, reservation));
       return;
     }

@@ -1,21 +1,12 @@
 /**
- * Bounds the keys that one transaction visits. A member visits them in one turn, and a request of a few kilobytes may name the same keys
- * thousands of times.
+ * Bounds the keys that one transaction compares or searches for slots. Every member visits them in one turn, and a request of a
+ * few kilobytes may name the same keys thousands of times.
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { ownStoreOf } from '@quorate/replica/member/owner-door';
-import {
-  type Key,
-  type KeyRange,
-  type Operation,
-  type RangeOperation,
-  rangeOf,
-  type TxnOperation,
-} from '@quorate/store';
+import { type Key, type KeyRange, type Operation, rangeOf, type TxnOperation } from '@quorate/store';
 import { slotRange } from '@quorate/store/keyspace/slots';
-import { isFewEnough } from '@quorate/store/read/long-response';
-import { hasFilters } from '@quorate/store/read/range-walk';
 import { countEntries } from '@quorate/store/read/read-view';
 import { Refused } from '../common/translate.js';
 
@@ -26,14 +17,10 @@ const ENTRY_WEIGHT = 1 / 8;
 const SLOT_WEIGHT = 4;
 /** Bytes of a compared value that take as long as the visit of its key. */
 const VALUE_BYTES = 256;
-/** All operations of a transaction stay near KEYS_MAX if none reads more keys than this. */
-const SHORT_LIMIT = 64;
 
 interface Scan {
   readonly range: KeyRange;
   readonly weight: number;
-  /** Whether the scan passes all deleted keys, and not only those near live ones. */
-  readonly isEarlier?: boolean;
 }
 
 function* operationsOf(txn: TxnOperation): Generator<Operation> {
@@ -44,21 +31,10 @@ function* operationsOf(txn: TxnOperation): Generator<Operation> {
   }
 }
 
-/** The latest state counts a range without a scan, and a limit ends one early. */
-function isScanned(range: RangeOperation): boolean {
-  if (range.rangeEnd === undefined) return false;
-  if (range.revision > 0) return true;
-  const isPlain = !hasFilters(range) && range.sortTarget === 'key' && range.sortOrder !== 'descending';
-  return !range.countOnly && !(isPlain && range.limit > 0 && range.limit <= SHORT_LIMIT);
-}
-
 function* scansOf(txn: TxnOperation): Generator<Scan> {
-  const readsAtOnce = !isFewEnough(txn);
   const limits: Key[] = [];
   for (const operation of operationsOf(txn)) {
     if (operation.kind === 'put' && operation.update?.slots !== undefined) limits.push(operation.key);
-    if (operation.kind === 'range' && readsAtOnce && isScanned(operation))
-      yield { range: operation, weight: 1, isEarlier: operation.revision > 0 };
     for (const compare of operation.kind === 'txn' ? operation.compares : []) {
       const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES : 1;
       if (compare.rangeEnd !== undefined) yield { range: compare, weight };
@@ -75,13 +51,13 @@ function* scansOf(txn: TxnOperation): Generator<Scan> {
 /** Returns the work of a transaction's scans, in keys. Throws a Refused if that is too much. */
 export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
   let [total, largest] = [0, 0];
-  for (const { range, weight, isEarlier = false } of scansOf(txn)) {
+  for (const { range, weight } of scansOf(txn)) {
     const counted = door.store().range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     // A range that the caller may not read fails the transaction before any scan.
     if (counted.kind !== 'range') continue;
     const { tree, versions } = ownStoreOf(door).keyspace;
-    const entries = countEntries(tree.root, versions, range, !isEarlier);
-    const work = isEarlier ? entries : weight * counted.count + ENTRY_WEIGHT * (entries - counted.count);
+    const entries = countEntries(tree.root, versions, range);
+    const work = weight * counted.count + ENTRY_WEIGHT * (entries - counted.count);
     total += work;
     largest = Math.max(largest, work);
     if (total - largest > KEYS_MAX) {

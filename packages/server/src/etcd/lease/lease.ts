@@ -1,4 +1,5 @@
 /** Implements etcd's Lease service ([E27] to [E30]). */
+import { turns } from '@quorate/grpc';
 import {
   type LeaseGrantRequest,
   type LeaseGrantResponse,
@@ -93,7 +94,7 @@ export class LeaseService {
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
     this.#owner.door.read('linearizable', (result) => {
       if (!result.ok) reply.fail(memberFailure(result));
-      else if (request.keys) reply.whenCapacity(() => reply.ok(this.#timeLeft(request)));
+      else if (request.keys) inTurn(reply, () => reply.ok(this.#timeLeft(request)));
       else reply.ok(this.#timeLeft(request));
     });
   }
@@ -125,7 +126,7 @@ export class LeaseService {
         reply.fail(memberFailure(result));
         return;
       }
-      reply.whenCapacity(() => {
+      inTurn(reply, () => {
         const leases = door
           .store()
           .leases()
@@ -134,6 +135,11 @@ export class LeaseService {
       });
     });
   }
+}
+
+/** Builds a list once there is room for its response, and not in a turn that other lists have used up. */
+function inTurn(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
+  reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => inTurn(reply, list)) : turns.run(list)));
 }
 
 /** Maximum renewals in flight per stream. */

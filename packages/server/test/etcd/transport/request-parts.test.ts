@@ -126,11 +126,6 @@ test('the ranges of a transaction cover a bounded number of keys', async (t) => 
   const refuses = (request: object) => assert.rejects(call(server, KV.Txn, request), /cover too many keys/);
   const range = { key: bytes('a/'), rangeEnd: bytes('a0') };
   await refuses({ compare: times(100, { ...range, target: 'VALUE', value: new Uint8Array(1_000) }) });
-  const nested = (requestRange: object) => ({
-    success: times(20, { requestTxn: { success: times(60, { requestRange }) } }),
-  });
-  await refuses(nested({ ...range, limit: 1, minModRevision: 10 ** 9 }));
-  await call(server, KV.Txn, nested({ ...range, countOnly: true }));
   // Comparisons also pass the deleted keys that lie among live ones.
   for (let batch = 0; batch < 80; batch++) {
     const success = Array.from({ length: 98 }, (_, at) => ({

@@ -1,0 +1,62 @@
+/** Tests that the work of one command is bounded, however often it names the same keys. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { apply, platform, put, txn } from '@quorate/testkit/common/store';
+import { type Operation, rangeOf, Store } from '../../src/index.js';
+import { SortedKeys } from '../../src/keyspace/sorted-keys.js';
+
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+
+function isCutShort(store: Store, operations: Operation[], resultsMax = 10_000): boolean {
+  return store.apply({ operation: txn([], operations), limits: undefined }, resultsMax).hasTooManyResults === true;
+}
+
+test('a command stops reading once it has passed too many keys, and its writes are applied', () => {
+  const store = new Store(platform);
+  const read = rangeOf('a', 'b', { minModRevision: 1e9 });
+  const puts = times(2_000, (at) => put(`a${at}`, ''));
+  assert.equal(isCutShort(store, [...puts, ...times(600, () => read), put('last', '')]), true);
+  assert.equal(store.keyCount, 2_001);
+  assert.equal(
+    isCutShort(
+      store,
+      times(400, () => read),
+    ),
+    false,
+  );
+});
+
+test('the versions of one key count as steps, and a long key as several results', () => {
+  const store = new Store(platform);
+  for (let count = 0; count < 2_000; count++) apply(store, put('a', ''));
+  assert.equal(
+    isCutShort(
+      store,
+      times(600, () => rangeOf('a', undefined, { revision: 2 })),
+    ),
+    true,
+  );
+  apply(store, put('k'.repeat(256_000), ''));
+  assert.equal(
+    isCutShort(
+      store,
+      times(20, () => rangeOf('k', 'l')),
+    ),
+    true,
+  );
+});
+
+test('the keys of a lease are checked by ranges, and no key outside the ranges is left out', () => {
+  const keys = new SortedKeys();
+  for (let at = 0; at < 10_000; at++) keys.add(`${at % 2 === 0 ? 'a' : 'c'}${at}`);
+  keys.add('b');
+  let calls = 0;
+  const visited = [
+    ...keys.except(({ key, rangeEnd = '' }) => {
+      calls++;
+      return rangeEnd <= 'b' || key >= 'c';
+    }),
+  ];
+  assert.ok(visited.includes('b') && visited.length <= 128 && calls < 20, `${visited.length} keys, ${calls} calls`);
+});
