@@ -33,6 +33,7 @@ import {
   type TimelineRecord,
 } from '@quorate/archive';
 import { parsing } from '../../rebuild/read-full.js';
+import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 import { Attempts, reasonOf } from './attempts.js';
 import { firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
@@ -474,7 +475,8 @@ export class Uploader {
 
   async #survey(record: TimelineRecord): Promise<void> {
     const { archive, attempts, calendar, clock, limits } = this.#context;
-    this.#surveyDueMs = clock.nowMs() + limits.surveyMs;
+    // Retention follows each survey, so a short time to keep needs frequent ones.
+    this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
     this.#warn('place', otherPlace(this.#context.start, timeline));

@@ -253,6 +253,13 @@ test('a leader whose key cannot read the backup warns, and deletes nothing that 
   assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
 });
 
+test('retention does not wait for an hour if moments are kept for a minute', async () => {
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 30_000 } });
+  const first = backed.names('/full/');
+  await backed.write(20, 10_000);
+  assert.ok(first.length > 0 && first.every((name) => !backed.bucket.files.has(name)));
+});
+
 test('retention keeps the last sound full while the later ones are damaged', async () => {
   const backed = await BackedUpCluster.started({ limits: BRIEF });
   const sound = backed.names('/full/');
