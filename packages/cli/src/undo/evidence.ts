@@ -1,6 +1,14 @@
 /** Reads what the backup knows about a cluster's history and the cluster itself does not: wrong clocks, lost writes and other clusters. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type Archive, openArchive, readCatalog, readTimelines, type TimelineRecord } from '@quorate/archive';
+import {
+  type Archive,
+  type Catalog,
+  openArchive,
+  readCatalog,
+  readTimelines,
+  type Timeline,
+  type TimelineRecord,
+} from '@quorate/archive';
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import type { MemberStatus } from '@quorate/replica';
 import { REVISION_GAP } from '@quorate/replica/rebuild/revision-gap';
@@ -11,17 +19,19 @@ import { statusOf, UNCOMPARED } from './from-backup.js';
 
 /** Milliseconds for which the bucket may hold up an undo that has no other need of it. */
 const LISTING_MS_MAX = 5000;
+/** The same for a backup with several timelines, or with files that no leader has compared. It needs a longer listing. */
+const CATALOG_MS_MAX = 60_000;
 /** Milliseconds between looks at a leader that is about to compare the backup with its log. */
 const STARTING_MS = 100;
 
 /** A place where the cluster has left entries behind in an earlier timeline. */
 export interface Loss {
   readonly timeMs: number;
-  /** The highest revision that both timelines may have. */
-  readonly reusedMax: number;
+  /** The highest revision that both timelines may have. Undefined if the earlier one is gone or unreadable. */
+  readonly reusedMax: number | undefined;
 }
 
-/** A timeline that is neither the cluster's own nor an ancestor. Clients may have used its cluster instead of this one. */
+/** A timeline that is no ancestor, or has grown since the branch. Clients may have used its cluster instead of this one. */
 export interface Rival extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'> {
   readonly latestMs: number;
   readonly highestRevision: number;
@@ -33,7 +43,9 @@ export interface Evidence {
   /** Newest first. */
   readonly losses?: readonly Loss[];
   readonly rivals?: readonly Rival[];
-  /** The reason why a bucket that responds cannot show a rollback. */
+  /** A rollback before this moment would not show in the backup. */
+  readonly uncompared?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
+  /** The reason why the backup cannot show a rollback. */
   readonly doubt?: string | undefined;
 }
 
@@ -71,7 +83,7 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
     };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
-    return { forces };
+    return { forces, doubt: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
   }
 }
 
@@ -82,26 +94,52 @@ async function readEvidence(archive: Archive, own: TimelineRecord, signal: Abort
   for (const one of line) line.add(records.find(({ id }) => id === one.parent?.timeline) ?? one);
   const ids = new Set([...line].flatMap(({ id, parent }) => [id, parent?.timeline ?? id]));
   const notes = await Promise.all([...ids].map((id) => readNotes(archive, id, signal)));
-  // The branch of a copy of the disks may lie after writes of its own, so only a note shows its loss.
-  const lossy = [...line].filter(
-    ({ id, parent }) =>
-      parent !== undefined && (parent.index < parent.lastIndex || notes.some(({ unchosen }) => unchosen.includes(id))),
+  const clocks = notes[0]?.clocks.filter((note) => isEvidence(note, own.timeMs)) ?? [];
+  if (own.parent === undefined && records.length <= 1 && notes[0]?.unprovenIndex === 0) return { clocks };
+  const unchosen = notes.flatMap((one) => one.unchosen);
+  try {
+    const catalog = await readCatalog(archive, AbortSignal.timeout(CATALOG_MS_MAX), {});
+    const others = catalog.timelines.filter(({ id }) => !ids.has(id));
+    return { clocks, ...branchesOf(catalog, [...line], unchosen, others), uncompared: uncomparedOf(catalog, ids) };
+  } catch (error) {
+    return { clocks, doubt: `the backup may show lost writes, but was not read: ${(error as Error).message}` };
+  }
+}
+
+function branchesOf(
+  { timelines }: Catalog,
+  line: readonly TimelineRecord[],
+  unchosen: readonly string[],
+  others: readonly Timeline[],
+): Pick<Evidence, 'losses' | 'rivals'> {
+  const losses: Loss[] = [];
+  const rivalOf = ({ id, latest, highestRevision }: Timeline, { timeMs, revision }: TimelineRecord): Rival => ({
+    id,
+    timeMs,
+    revision,
+    latestMs: latest?.timeMs ?? timeMs,
+    highestRevision,
+  });
+  const rivals = others.flatMap((other) => (other.record === undefined ? [] : [rivalOf(other, other.record)]));
+  for (const record of line) {
+    const { id, timeMs, revision, clusterId, parent: branch } = record;
+    if (branch === undefined) continue;
+    const parent = timelines.find((timeline) => timeline.id === branch.timeline);
+    if (parent !== undefined && parent.lastIndex > branch.lastIndex) rivals.push(rivalOf(parent, record));
+    // The branch of a copy of the disks may lie after writes of its own, so only a note shows its loss.
+    if (branch.index >= branch.lastIndex && !unchosen.includes(id)) continue;
+    const isRestored = !unchosen.includes(id) && parent?.record?.clusterId !== clusterId;
+    const isRaised = isRestored && revision - (parent?.highestRevision ?? 0) > REVISION_GAP / 2;
+    losses.push({ timeMs, reusedMax: isRaised ? 0 : parent?.latest && parent.highestRevision });
+  }
+  return { losses, rivals };
+}
+
+/** Returns the first full after the last files that a leader could not compare with its log. */
+function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): Evidence['uncompared'] {
+  const timeline = timelines.findLast(({ id, notes }) => ids.has(id) && notes.unprovenIndex > 0);
+  const full = timeline?.fulls.find(
+    ({ index, record }) => record !== undefined && index > timeline.notes.unprovenIndex,
   );
-  const others = records.filter(({ id }) => !ids.has(id));
-  // The records count even if the catalog is too slow to give their extent.
-  const catalog =
-    lossy.length + others.length === 0 ? undefined : await readCatalog(archive, signal, {}).catch(() => undefined);
-  const surveyOf = (id: string | undefined) => catalog?.timelines.find((timeline) => timeline.id === id);
-  return {
-    clocks: notes[0]?.clocks.filter((note) => isEvidence(note, own.timeMs)) ?? [],
-    losses: lossy.map(({ timeMs, revision, parent }) => {
-      const highest = surveyOf(parent?.timeline)?.highestRevision ?? revision;
-      // A restore raises the revision far beyond those of its parent.
-      return { timeMs, reusedMax: revision - highest > REVISION_GAP / 2 ? 0 : highest };
-    }),
-    rivals: others.map(({ id, timeMs, revision }) => {
-      const { latest, highestRevision = Number.POSITIVE_INFINITY } = surveyOf(id) ?? {};
-      return { id, timeMs, revision, latestMs: latest?.timeMs ?? (catalog ? timeMs : Date.now()), highestRevision };
-    }),
-  };
+  return timeline && (full?.record ?? { timeMs: Number.POSITIVE_INFINITY, revision: Number.POSITIVE_INFINITY });
 }

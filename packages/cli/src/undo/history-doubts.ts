@@ -11,6 +11,12 @@ import type { Evidence } from './evidence.js';
 
 /** Milliseconds after a force for which somebody may still have a revision from before it in mind. */
 const REMINDER_MS = 7 * 86_400_000;
+const UNPROVEN =
+  "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
+
+function isRecent(timeMs: number): boolean {
+  return Date.now() - timeMs < REMINDER_MS;
+}
 
 /**
  * Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the history lacks some.
@@ -29,7 +35,8 @@ export async function doubtTime(
       if (error instanceof WrongClock || error instanceof BeforeHistory) return undefined;
       throw error;
     });
-  const { clocks = [], losses = [], doubt } = evidence;
+  const { clocks = [], losses = [], uncompared } = evidence;
+  const doubt = evidence.doubt ?? (timeMs < (uncompared?.timeMs ?? 0) ? UNPROVEN : undefined);
   const lossMs = losses[0]?.timeMs ?? 0;
   if (timeMs < lossMs)
     throw new BeforeHistory(
@@ -73,12 +80,13 @@ export async function doubtRivals(
 
 /** Warns if the revision may have named another state too. Returns true if the backup shows that it has, or cannot rule it out. */
 export function doubtRevision(context: Context, evidence: Evidence, revision: number): boolean {
-  const { forces = [], losses = [], rivals = [], doubt } = evidence;
+  const { forces = [], losses = [], rivals = [], uncompared } = evidence;
+  const doubt = evidence.doubt ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);
   const loss = losses.find(({ timeMs, reusedMax }) => {
     const force = forces.findLast((one) => one.timeMs <= timeMs);
-    return (force?.revision ?? 0) < revision && revision <= reusedMax;
+    return (force?.revision ?? 0) < revision && revision <= (reusedMax ?? (isRecent(timeMs) ? revision : 0));
   });
-  const force = forces.findLast((one) => one.revision < revision && Date.now() - one.timeMs < REMINDER_MS);
+  const force = forces.findLast((one) => one.revision < revision && isRecent(one.timeMs));
   const sinceMs = (loss ?? force)?.timeMs;
   if (sinceMs !== undefined) {
     const cause = `the cluster was forced or rolled back at ${momentOf(sinceMs)}`;
@@ -92,6 +100,10 @@ export function doubtRevision(context: Context, evidence: Evidence, revision: nu
       ({ id }) => `timeline ${id} has another state at revision ${revision}: a forced or copied cluster was running`,
     );
   if (doubt !== undefined) doubts.push(doubt);
+  else if (uncompared !== undefined && isRecent(uncompared.timeMs))
+    warn(context.io, [
+      `if the cluster was rolled back before ${momentOf(uncompared.timeMs)}, revision ${revision} may have named another state before then`,
+    ]);
   warn(context.io, doubts);
   return loss !== undefined || doubts.length > 0;
 }

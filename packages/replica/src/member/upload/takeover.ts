@@ -67,7 +67,11 @@ export async function claimTimeline(context: LeaderContext, hasHadUploads: boole
     await attempts.repeated((signal) => noteUnchosen(archive, timeline.id, timeline.id, signal));
   const isMissed =
     stored === undefined && copy === undefined && (hasHadUploads || timeline.id === context.start.timeline);
-  if (isMissed) context.start.missedMs ??= Math.floor(context.calendar.dateMs());
+  if (isMissed) {
+    context.start.missedMs ??= Math.floor(context.calendar.dateMs());
+    // Nothing here can show whether the cluster was rolled back before now.
+    await attempts.repeated((signal) => noteUnproven(archive, timeline.id, appliedIndex - 1, signal));
+  }
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'owned', record };
   return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };

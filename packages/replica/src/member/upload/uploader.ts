@@ -107,6 +107,8 @@ export class Uploader {
   /** Bytes of log after the newest full, minus `#log.bytes`. */
   #logBytesBefore = 0;
   #surveyDueMs = Number.NEGATIVE_INFINITY;
+  /** Another disk may have been mounted, with the files of another copy of the cluster. A survey must then precede the full. */
+  #hasLostLink = false;
   /** The date at which the last listing began. */
   #listedMs: number | undefined;
   /** Reading of the clock when a file was last looked for. */
@@ -392,6 +394,7 @@ export class Uploader {
     this.#timeMsMin = log.end.timeMs;
     this.#log = undefined;
     this.#uploadedIndex = 0;
+    this.#hasLostLink = true;
     // The survey puts the timeline's record back.
     this.#surveyDueMs = Number.NEGATIVE_INFINITY;
     this.#loseBase(`the bucket has lost ${link.name}`);
@@ -426,7 +429,8 @@ export class Uploader {
   get #isFullDue(): boolean {
     const { replica, calendar, clock, limits } = this.#context;
     if (this.#running.has('full') || !this.#mayTakeFull) return false;
-    if (this.#base === 'missing') return true;
+    const isSurveying = this.#running.has('survey') || this.#surveyDueMs === Number.NEGATIVE_INFINITY;
+    if (this.#base === 'missing') return !(this.#hasLostLink && isSurveying);
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
     if (full === undefined || this.#isHurried) return false;
@@ -466,6 +470,7 @@ export class Uploader {
     // A full counts for nothing if the bucket has lost files meanwhile.
     if (this.#log !== log) return this.#advance(this.#uploadedIndex && Math.max(this.#uploadedIndex, full.index));
     this.#base = 'present';
+    this.#hasLostLink = false;
     this.#baselessMs = undefined;
     this.#warnings.delete('gap');
     this.#advance(Math.max(full.index, log.end.index), full.index >= log.end.index ? writer : this.#writers[0]);

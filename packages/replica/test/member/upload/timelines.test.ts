@@ -584,6 +584,30 @@ test("a child whose files were deleted does not take its parent's later writes f
   await assert.rejects(backed.assertRestores(), { message: /has grown since/ });
 });
 
+test("a rolled-back member that starts at a bare mount point writes no full into the other copy's timeline", async () => {
+  const backed = await BackedUpCluster.started();
+  const { leader, bucket, archive } = backed;
+  await backed.write(1, 1_500);
+  leader.kill();
+  const timeline = backed.logs[0]?.timeline ?? '';
+  const index = (backed.logs.at(-1)?.last ?? 0) + 1;
+  const entries = [0, 1, 2].map(
+    (at) => ({ index: index + at, term: 9, type: 'normal', data: new Uint8Array(0) }) as const,
+  );
+  const marks = [{ index: index + 2, revision: 2, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 7, previous: undefined, entries, marks }));
+  const [disk, fulls] = [new Map(bucket.files), backed.names('/full/')];
+  bucket.files.clear();
+  leader.start();
+  await backed.write(8, 1_500);
+  assert.equal(backed.names('/_notes/unproven-').length, 1);
+  bucket.files.clear();
+  for (const [name, bytes] of disk) bucket.files.set(name, bytes);
+  await backed.write(4, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+  assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
+});
+
 test('a member that starts at a bare mount point warns until the disk is back', async () => {
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
   const { leader, bucket } = backed;
