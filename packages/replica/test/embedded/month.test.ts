@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type Clock, STORE_CLOSED, Store } from '@quorate/api';
-import { openShop, type Shop } from '@quorate/testkit/common/shop';
+import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
 import { ReplicaDoor } from '../../src/member/door.js';
 import { ownerDoor } from '../../src/member/owner-door.js';
@@ -28,16 +28,16 @@ class ClosableStore extends Store {
 class Program {
   readonly #cluster: VirtualCluster;
   readonly #member: VirtualMember;
-  readonly #leaseMs: number;
+  readonly #options: Pick<ShopOptions, 'leaseMs' | 'onceEvery'>;
   readonly #peaks = Array.from({ length: DAYS }, () => ({ bytes: 0, keys: 0, leases: 0 }));
   readonly #errors: unknown[] = [];
   #customers = 0;
 
-  constructor(settings: Settings, leaseMs: number) {
+  constructor(settings: Settings, options: Pick<ShopOptions, 'leaseMs' | 'onceEvery'>) {
     this.#cluster = new VirtualCluster(1);
     this.#member = this.#cluster.theLeader;
     this.#member.settings = { ...SETTINGS, ...settings };
-    this.#leaseMs = leaseMs;
+    this.#options = options;
     this.#member.kill();
   }
 
@@ -63,9 +63,8 @@ class Program {
     const store = new ClosableStore(new MemberBackend(ownerDoor(door), { clock, random, isSimulated: true }));
     const shop = openShop(store, {
       lifetimeMs: HOUR_MS,
-      leaseMs: this.#leaseMs,
+      ...this.#options,
       reports: '*/12 * * * *',
-      onceEvery: 1,
       onError: (error) => this.#errors.push(error),
     });
     await use(shop);
@@ -123,7 +122,10 @@ await import('@quorate/api/recipes/times');
 
 test('a shop that is killed or closed each night stops growing', async () => {
   // Ticks of 20 ms would number 130 million.
-  const program = new Program({ tickMs: 4 * MINUTE_MS, heartbeatTicks: 1, electionTicks: 10 }, 2 * HOUR_MS);
+  const program = new Program(
+    { tickMs: 4 * MINUTE_MS, heartbeatTicks: 1, electionTicks: 10 },
+    { leaseMs: 2 * HOUR_MS, onceEvery: 1 },
+  );
   for (let day = 0; day < DAYS; day++) {
     await program.run(day * DAY_MS + 10 * MINUTE_MS, day % 2 === 1 ? 'kill' : 'close', async (shop) => {
       for (let visit = 0; visit < 20; visit++) {
@@ -138,7 +140,9 @@ test('a shop that is killed or closed each night stops growing', async () => {
 });
 
 test('a shop that opens its store for a moment each hour stops growing', async () => {
-  const program = new Program({ snapshotLogBytesMin: 8 * 1024 }, 10_000);
+  // Records of `once` and the history's retention count only the time in which the store is open, which is a minute in this month.
+  const settings = { snapshotLogBytesMin: 8 * 1024, historyBytesMax: 4 * 1024 };
+  const program = new Program(settings, { leaseMs: 10_000, onceEvery: Number.POSITIVE_INFINITY });
   for (let run = 0; run < 24 * DAYS; run++) {
     await program.run(run * HOUR_MS + MINUTE_MS, 'close', async (shop) => {
       await program.visit(shop);

@@ -24,7 +24,6 @@ import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../ke
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, NO_DATE, renewalSlackMs } from '../write/control.js';
-import { MARKER_LEASE_SECONDS } from '../write/marker-leases.js';
 import { decodeDates, NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { NO_SESSIONS, Sessions } from '../write/sessions.js';
 import {
@@ -322,9 +321,7 @@ export class StateReader {
     const deadlineMs = reader.varint();
     const isLasting = ttlMs >= 1 && ttlSeconds <= LEASE_TTL_SECONDS_MAX;
     const latestMs = this.#timeMs + (exactMs > 0 ? this.#skippedMs : 0) + ttlMs + renewalSlackMs(ttlSeconds);
-    // Outages move the deadline of a lease of markers back.
-    const earliestMs = exactMs === 0 && ttlSeconds === MARKER_LEASE_SECONDS ? 0 : ttlMs;
-    if (lease === NO_LEASE || !isLasting || deadlineMs < earliestMs || deadlineMs > latestMs) {
+    if (lease === NO_LEASE || !isLasting || deadlineMs < ttlMs || deadlineMs > latestMs) {
       throw new StoreCodecError(`lease ${lease} of ${ttlMs} ms that ends at ${deadlineMs}`);
     }
     if (this.#sink.hasLease(lease)) throw new StoreCodecError(`lease ${lease} is there twice`);

@@ -5,8 +5,7 @@
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
  * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
- * key's TTL also runs while the cluster is down. Granted leases never depend on a date, except those of the markers of `once`
- * (marker-leases.ts). Callers see all deadlines in cluster time.
+ * key's TTL also runs while the cluster is down. Granted leases never depend on a date. Callers see all deadlines in cluster time.
  *
  * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
  * for it is applied after the deadline, or when it is abandoned. A slow or deposed leader therefore cannot expire a lease that has since
@@ -19,7 +18,7 @@
 import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
-import { type ControlOperation, FIFTH_VERSION, SEVENTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
+import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { FrozenGrants } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
@@ -38,7 +37,6 @@ import {
   type StoreErrorCode,
   usesReserve,
 } from '../model/types.js';
-import { ageMarkerLeases } from './marker-leases.js';
 import { type DateEntries, RevisionDates } from './revision-dates.js';
 import { Sessions } from './sessions.js';
 
@@ -147,7 +145,6 @@ export class Control {
   mark({ epochMs, skippedMs }: DateMark): void {
     if (this.clusterVersion < FIFTH_VERSION) return;
     this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
-    if (this.clusterVersion >= SEVENTH_VERSION) ageMarkerLeases(this.leases, skippedMs);
   }
 
   get keyTimeMs(): number {

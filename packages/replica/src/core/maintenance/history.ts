@@ -10,9 +10,8 @@
  * watch never stops writes.
  *
  * The leader finds the revision to compact at from samples. Each sample records which revision was current at a given time or history size.
- * Every member takes samples, in case it becomes the leader. A restart loses them, and the dates of revisions then stand in (recall()).
+ * Every member takes samples, in case it becomes the leader.
  */
-import type { Store } from '@quorate/store';
 import { QUOTA_NEARLY_FULL } from '../common/limits.js';
 import type { HistoryOptions, QuotaOptions } from '../common/options.js';
 import type { NeededRevisions } from '../requests/admin.js';
@@ -54,8 +53,6 @@ interface WeightSample {
 const TIME_SAMPLES = 10;
 const WEIGHT_SAMPLES = 8;
 const WATCH_BUDGETS = 4;
-/** Least age, in milliseconds, of history that is compacted for its date. A restart should not cost the chance to undo a recent mistake. */
-const RECALLED_MS_MIN = 86_400_000;
 
 type KeeperOptions = HistoryOptions & Pick<QuotaOptions, 'heapQuotaBytes'>;
 
@@ -63,8 +60,6 @@ export class HistoryKeeper {
   #options: KeeperOptions;
   #times: TimeSample[] = [];
   #weights: WeightSample[] = [];
-  /** The latest revision that was out of retention before this member started. */
-  recalled = 0;
   /**
    * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
    */
@@ -88,17 +83,6 @@ export class HistoryKeeper {
       bytes: Math.max(0, historyBytesMax - view.historyBytes),
       revisions: Math.max(0, revision + kept - view.revision),
     };
-  }
-
-  /**
-   * Finds the old history of a member that never runs for a whole retention period. Age counts from the last change before the start,
-   * so that an outage expires nothing.
-   */
-  recall({ dates, revision }: Pick<Store, 'dates' | 'revision'>, startDateMs: number): void {
-    const lastMs = dates.dateOf(dates.revisionAt(startDateMs, revision) ?? 0);
-    if (lastMs === undefined) return;
-    const keptMs = Math.max(this.#options.historyRetentionMs, RECALLED_MS_MIN);
-    this.recalled = dates.revisionAt(lastMs - keptMs, revision) ?? 0;
   }
 
   /** Records the current revision along with the time and the history's size, if a sample is due. Every member must call this regularly. */
@@ -158,7 +142,7 @@ export class HistoryKeeper {
     const { historyMode, historyRetentionMs, historyRetentionRevisions } = this.#options;
     if (historyMode === 'periodic') {
       const [oldest] = this.#times;
-      return oldest !== undefined && oldest.atMs <= nowMs - historyRetentionMs ? oldest.revision : this.recalled;
+      return oldest !== undefined && oldest.atMs <= nowMs - historyRetentionMs ? oldest.revision : 0;
     }
     if (historyMode === 'off') return 0;
     const revision = view.revision - historyRetentionRevisions;

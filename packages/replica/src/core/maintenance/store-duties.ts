@@ -99,7 +99,6 @@ export class StoreDuties {
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
-  readonly #startDateMs: number;
   #nowTick = 0;
   #leaderTerm: number | undefined;
   #leaderSinceTick = 0;
@@ -112,7 +111,6 @@ export class StoreDuties {
   constructor(options: StoreDutiesOptions, owner: StoreDutiesOwner) {
     this.#options = options;
     this.#owner = owner;
-    this.#startDateMs = owner.calendar.dateMs();
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
     this.#reservations = new Reservations(owner.platform, () => owner.store());
@@ -138,8 +136,6 @@ export class StoreDuties {
       propose: (date) => {
         const over = (): void => {
           this.#marksUnderWay--;
-          // A store that is opened for a moment may be closed before the next tick.
-          if (date.skippedMs > 0) this.#lessor.tick();
         };
         const isProposed = this.#propose({ kind: 'lease-expire', leases: [], timeMs: owner.time.nowMs, date }, over);
         if (isProposed) this.#marksUnderWay++;
@@ -189,9 +185,7 @@ export class StoreDuties {
   stampMs(data: Uint8Array): number | undefined {
     const term = this.#term();
     if (term === undefined) return undefined;
-    // From version 7 on, a mark also ages granted leases. It must precede their grant, or an earlier outage would count against them.
-    const needsMark =
-      this.#owner.store().clusterVersion >= SEVENTH_VERSION || putsWithTtl(data) || this.#hasKeysWithTtl;
+    const needsMark = putsWithTtl(data) || this.#hasKeysWithTtl;
     return needsMark && !this.dates.mark(term) ? undefined : this.#owner.time.nowMs;
   }
 
@@ -207,7 +201,6 @@ export class StoreDuties {
     if (isNew) this.#leaderSinceTick = nowTick;
     this.#leaderTerm = term;
     const store = this.#owner.store();
-    if (isNew) this.#history.recall(store, this.#startDateMs);
     this.#history.sample(store, this.#owner.clock.nowMs());
     this.dateEntries.checkClock();
     if (term !== undefined && this.#hasKeysWithTtl) {
@@ -307,8 +300,8 @@ export class StoreDuties {
   }
 
   /**
-   * A refusal needs no quorum. Checks that this member has not seen, also those of a later leader, can only have used up more of the limit.
-   * For the same reason, an earlier attempt of this check that is still in the log will be refused too.
+   * A refusal needs no log entry, and the router confirms it like a read. The checks that are still in the log can only use up more of the
+   * limit. For the same reason, an earlier attempt of this check that is among them will be refused too.
    */
   #limitReached(store: Store, command: Command): Result<Response> | undefined {
     const response = limitReached(store, command, this.#owner.time.nowMs);
@@ -376,11 +369,8 @@ export class StoreDuties {
   /** The oldest revisions that are still needed by any watcher in the cluster. */
   #needed(): NeededRevisions {
     // A new leader keeps all revisions until the other members have had time to report what their watchers need.
-    const isNew = this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks;
-    if (isNew && this.#hasPeers) return { revision: 0 };
+    if (this.#nowTick - this.#leaderSinceTick < 2 * this.#reportTicks) return { revision: 0 };
     let { revision, pausedRevision } = this.#owner.neededRevisions();
-    // A member without peers may be closed before that time is over, at every start.
-    if (isNew) return { revision: lowest(revision, this.#history.recalled) };
     for (const [member, report] of this.#reports) {
       if (report.untilTick < this.#nowTick) this.#reports.delete(member);
       else {

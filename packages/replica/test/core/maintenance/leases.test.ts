@@ -216,9 +216,8 @@ describe('a lease', () => {
     cluster.run(60_000);
     assert.equal(member.replica?.state.appliedIndex, before);
     member.grant(LEASE, 60);
-    const granted = member.replica?.state.appliedIndex ?? 0;
     cluster.run(30_000);
-    const marks = (member.replica?.state.appliedIndex ?? 0) - granted;
+    const marks = (member.replica?.state.appliedIndex ?? 0) - before - 1;
     assert.ok(marks >= 5 && marks <= 6, `${marks} marks`);
   });
 });

@@ -1,6 +1,7 @@
 /** Tests what ends, and what stays, in a store that is closed for long and open for short times. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { putOf } from '@quorate/store';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const HOUR_MS = 3_600_000;
@@ -17,18 +18,19 @@ function reopen(cluster: VirtualCluster, outageMs: number): VirtualMember {
   return killed;
 }
 
-test('markers of once outlast an outage of twelve hours but not of a day, and other leases outlast both', () => {
+// A member cannot tell a long outage from a clock that was corrected during a short one.
+test('no outage ends a granted lease, whether it holds markers of once or nothing', () => {
   const cluster = new VirtualCluster(1);
   const member = cluster.theLeader;
-  for (const lease of [1n, 2n, 3n]) member.grant(lease, 1_200);
-  member.grant(4n, 600);
-  for (const lease of [1n, 3n, 4n]) member.put(`quorate/once/${lease}`, '', lease);
-  member.put('user', '', 3n);
-  const left = (): readonly bigint[] => [1n, 2n, 3n, 4n].filter((lease) => member.store.lease(lease) !== undefined);
-  reopen(cluster, 12 * HOUR_MS);
-  assert.deepEqual(left(), [1n, 2n, 3n, 4n]);
-  reopen(cluster, 13 * HOUR_MS);
-  assert.deepEqual(left(), [3n, 4n]);
+  for (const lease of [1n, 2n]) member.grant(lease, 1_200);
+  member.put('quorate/once/a', '', 1n);
+  member.ask(putOf('t', new Uint8Array(0), { lease: 3n, update: { computation: undefined, ttlMs: 1_000 } }));
+  reopen(cluster, 100 * HOUR_MS);
+  cluster.run(5_000);
+  assert.deepEqual(
+    [1n, 2n, 3n].filter((lease) => member.store.lease(lease) !== undefined),
+    [1n, 2n],
+  );
 });
 
 test('leases end in a store that is never open for a whole grace period', () => {
@@ -37,10 +39,9 @@ test('leases end in a store that is never open for a whole grace period', () => 
   assert.ok(Math.max(...counts) < 25, counts.join(' '));
 });
 
-test('a start compacts the history that is a day older than the last change, however long ago that was', () => {
+test('a start compacts no history, whatever its dates say', () => {
   const cluster = new VirtualCluster(1, { historyMode: 'periodic', historyRetentionMs: HOUR_MS });
-  const { revision: first } = cluster.theLeader.put('a', '1') as { revision: number };
-  assert.equal(reopen(cluster, 100 * HOUR_MS).store.compactRevision, 0);
-  cluster.theLeader.put('a', '2');
-  assert.equal(reopen(cluster, 100 * HOUR_MS).store.compactRevision, first);
+  cluster.theLeader.put('a', '1');
+  reopen(cluster, 100 * HOUR_MS).put('a', '2');
+  assert.equal(reopen(cluster, 2_000).store.compactRevision, 0);
 });
