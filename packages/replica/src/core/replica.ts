@@ -158,7 +158,7 @@ export class Replica implements NetworkInput {
     this.#snapshots = makeSnapshots(parts, recovered.snapshot);
     ({ priorities: this.#priorities, departure: this.#departure } = makeSuccession(parts));
     ({ storeDuties: this.#storeDuties, duties: this.#duties, router: this.#router } = makeRequestPath(parts));
-    this.checks = makeChecks(parts, this.#storeDuties, (done) => this.read(done));
+    this.checks = makeChecks(parts, this.#storeDuties);
     this.quarantine = makeQuarantine(parts, this.#snapshots);
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
     this.#updatePeers();
@@ -204,6 +204,7 @@ export class Replica implements NetworkInput {
       nowTick: () => this.#nowTick,
       deadlineTick: () => this.#deadline(),
       refusal: () => this.#refusal(),
+      read: (done) => this.read(done),
       administer: (operation, done) => this.administer(operation, done),
       halt: (reason) => this.#halt(reason),
     };

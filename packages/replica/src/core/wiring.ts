@@ -51,6 +51,7 @@ export interface Parts {
   readonly nowTick: () => number;
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
+  readonly read: (done: ReadDone) => void;
   readonly administer: (operation: AdminOperation, done: (result: Result<AdminAnswer>) => void) => void;
   readonly halt: (reason: Failure | DiskError) => void;
 }
@@ -93,8 +94,8 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
   return { priorities, departure };
 }
 
-export function makeChecks(parts: Parts, storeDuties: StoreDuties, read: (done: ReadDone) => void): Checks {
-  const { options, seams, owner, raft, peers, state, outbox } = parts;
+export function makeChecks(parts: Parts, storeDuties: StoreDuties): Checks {
+  const { options, seams, owner, raft, peers, state, outbox, read } = parts;
   return new Checks(options, {
     ...seams,
     raft,
@@ -180,6 +181,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
     stampMs: (data) => storeDuties.stampMs(data),
     isHolding: () => storeDuties.overdue.isHolding,
     checkQuota: (data) => storeDuties.checkQuota(data),
+    read: parts.read,
     requestTurn,
     faulted: (error) => owner.faulted(error),
   });

@@ -49,6 +49,7 @@ import {
   readApplied,
   readPosition,
 } from './forwards.js';
+import type { ReadDone } from './reads.js';
 import {
   type AdminRequest,
   type CommandOwner,
@@ -105,8 +106,10 @@ export interface RequestRouterOwner {
   proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
   isHolding(): boolean;
-  /** Leader only. Returns the refusal if a quota forbids the command, or `wait` if pending writes decide that. */
+  /** Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide that. */
   checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined;
+  /** Calls `done` once a read of the local state would be linearizable. */
+  read(done: ReadDone): void;
   requestTurn(): void;
   faulted(error: unknown): void;
 }
@@ -406,7 +409,8 @@ export class RequestRouter {
       return;
     }
     if (refusal !== undefined) {
-      request.done(refusal);
+      if (refusal.ok && refusal.value.kind !== 'error') this.#answerIfLeading(request, refusal);
+      else request.done(refusal);
       return;
     }
     if (carriesTime(request.data)) {
@@ -427,6 +431,17 @@ export class RequestRouter {
     } else {
       requests.wait(request);
     }
+  }
+
+  /** A response without a log entry is a read of the store, so it needs the same proof that no later leader has changed the store. */
+  #answerIfLeading(request: CommandRequest, answer: Result<Response>): void {
+    const { raft, requests } = this.#owner;
+    const { term } = raft;
+    this.#owner.read((result) => {
+      if (!result.ok) requests.end(request, result);
+      else if (raft.term === term) request.done(answer);
+      else this.submit(request);
+    });
   }
 
   /** Submits the command again when the entries that are now in the log have been applied. */

@@ -1,7 +1,7 @@
 /** Tests that the leader refuses the check of a rate limit without a log entry. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { putOf } from '@quorate/store';
+import { type PutOperation, putOf } from '@quorate/store';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 for (const [kind, key] of [
@@ -33,5 +33,26 @@ for (const [kind, key] of [
     assert.equal(leader.replica?.raft.lastIndex, entries);
     for (const member of cluster.members) Object.assign(member, { dateErrorMs: 90_000, suspendedMs: 90_000 });
     assert.equal(check(leader), 0);
+  });
+
+  test(`a deposed leader does not refuse by a limit of ${kind} that was reset`, () => {
+    const cluster = new VirtualCluster(3);
+    const update = { computation: undefined, ttlMs: 60_000, [kind]: 1 };
+    const check = (lease: bigint): PutOperation => putOf(key, new Uint8Array(0), { lease, update });
+    const old = cluster.theLeader;
+    old.ask(check(1n));
+    cluster.catchUp();
+    cluster.run(100);
+    const others = cluster.followers;
+    old.pause();
+    cluster.network.partition([others.map(({ id }) => id)]);
+    cluster.until(() => cluster.leader !== old && cluster.leader !== undefined);
+    cluster.theLeader.ask({ kind: 'delete', key, rangeEnd: 'quorate/limits/b', returnPrevious: false });
+    const answer = old.execute(check(2n));
+    old.release();
+    cluster.network.heal();
+    cluster.until(() => answer.result !== undefined);
+    assert.ok(answer.result?.ok && answer.result.value.kind === 'put');
+    assert.equal(Buffer.from(answer.result.value.value ?? []).toString(), '0');
   });
 }
