@@ -1,5 +1,6 @@
 /** Tests that the stack of a rejection shows its caller. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { test } from 'node:test';
 import { op, type Store, StoreError } from '@quorate/api';
 import { STORES } from './stores.js';
@@ -58,6 +59,15 @@ for (const kind of STORES.filter(({ name }) => ['a member in this process', 'a s
         throw own;
       });
     assert.equal(await failureOf('rethrowing', rethrowing), own);
+
+    let reason: unknown;
+    const interrupted = store.lock('closing', async ({ signal }) => {
+      void store.close();
+      await once(signal, 'abort');
+      reason = signal.reason;
+      signal.throwIfAborted();
+    });
+    await assert.rejects(interrupted, (error) => error === reason);
 
     await store.close();
     for (const [name, call] of Object.entries(afterClose(store))) await failureOf(name, call);

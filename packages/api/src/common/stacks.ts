@@ -15,7 +15,7 @@ const handedOut = new WeakSet<StoreError>();
  * `mayBeCallers` says that the caller's own callback may have thrown the error, which must then come back as the same object.
  */
 export function withCaller(error: unknown, mayBeCallers: boolean = false): unknown {
-  if (!(error instanceof StoreError)) return error;
+  if (!(error instanceof StoreError) || (mayBeCallers && error === STORE_CLOSED)) return error;
   const isShared = error === STORE_CLOSED || (handedOut.has(error) && !mayBeCallers);
   handedOut.add(error);
   const fresh = new Error(error.message);

@@ -18,6 +18,7 @@ import { bounded } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
+import { withCaller } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
@@ -141,7 +142,7 @@ export async function patiently<Result>(
     }
     deadline?.throwIfMissed();
     if (signal?.aborted === true) throw cancelled(signal);
-    if (store.closing.aborted) throw store.closing.reason;
+    if (store.closing.aborted) throw withCaller(store.closing.reason);
     throw error;
   } finally {
     deadline?.clear();
