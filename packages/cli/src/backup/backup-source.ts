@@ -9,7 +9,7 @@ import { Client, ClientError } from '@quorate/client';
 import { type ResponseHeader, SERVICES } from '@quorate/proto';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
-import { settingsOf } from '../connection/client.js';
+import { isShared, NEEDS_SERVER, settingsOf } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
 import { succeed } from '../connection/http.js';
 
@@ -50,6 +50,7 @@ export function isNoLeader(error: unknown): boolean {
 
 /** Resolves with the first endpoint that is current. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
+  if (isShared(options)) throw new CliFailure(EXIT.failed, NEEDS_SERVER);
   const { addresses, stale } = options;
   const members = addresses.map((address) => {
     const reach = { ...options, addresses: [address], timeoutMs: Math.min(options.timeoutMs, PROOF_TIMEOUT_MS) };

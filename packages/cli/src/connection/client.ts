@@ -8,7 +8,7 @@ import {
   connect,
   StoreError,
 } from '@quorate/client';
-import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
+import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { plainMessage, withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT, type ExitCode } from '../common/io.js';
@@ -29,7 +29,8 @@ const NOT_HERE: ReadonlySet<ClientError['etcdName']> = new Set([
 /** Errors of the JSON gateway itself, which has not passed the request on. */
 const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
 
-const NEEDS_SERVER = 'a shared directory serves only keys, leases and watches: this command needs a server';
+export const NEEDS_SERVER: string =
+  'a shared directory serves only keys, leases and watches: this command needs a server';
 
 function needsServer({ grpcName, endpoint = '' }: ClientError): boolean {
   return grpcName === 'UNIMPLEMENTED' && socketPathIn(endpoint) !== undefined;
@@ -44,6 +45,17 @@ export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): C
   };
 }
 
+export function isShared({ addresses }: Reach): boolean {
+  return addresses.some((address) => socketPathIn(address) !== undefined);
+}
+
+/** Fails at a shared directory whose host does not answer. A killed host leaves its socket behind, where a lock would wait for ever. */
+async function clientOf(reach: Reach): Promise<Client> {
+  const { Range } = SERVICES['etcdserverpb.KV'];
+  if (isShared(reach)) await callOnce(reach, Range, { key: Buffer.from('any'), serializable: true, countOnly: true });
+  return new Client(settingsOf(reach));
+}
+
 /** Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its timeout. */
 export async function withStore<Result>(
   io: CliIo,
@@ -54,8 +66,7 @@ export async function withStore<Result>(
   try {
     const context = contextOf(io, options);
     // connect() asks for a server's status, which the host of a shared directory does not serve.
-    const isShared = context.addresses.some((address) => socketPathIn(address) !== undefined);
-    store = isShared ? new ClientStore(new Client(settingsOf(context))) : await connect(settingsOf(context));
+    store = isShared(context) ? new ClientStore(await clientOf(context)) : await connect(settingsOf(context));
     return await work(store);
   } catch (error) {
     if (!(error instanceof StoreError)) throw error;
@@ -82,7 +93,7 @@ export async function withClient<Result>(
   options: ClientOptions,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
-  const client = new Client(settingsOf(contextOf(io, options)));
+  const client = await clientOf(contextOf(io, options));
   try {
     return await work(client);
   } catch (error) {

@@ -42,6 +42,7 @@ test('commands take the directory or its socket, and say what they cannot do the
   mkdirSync(empty);
   for (const [words, code, message] of [
     [['user', 'list', '-e', dir], EXIT.failed, /needs a server/],
+    [['snapshot', 'save', path.join(empty, 'saved'), '-e', dir], EXIT.failed, /needs a server/],
     [['member', 'remove', '1', '-e', dir], EXIT.failed, /needs a server/],
     [['get', 'a', '-e', dir, '--user', 'anna:secret'], EXIT.usage, /takes no --user/],
     [['get', 'a', '-e', dir, '-e', dir], EXIT.usage, /the only endpoint/],
@@ -54,6 +55,18 @@ test('commands take the directory or its socket, and say what they cannot do the
     assert.equal(ran.code, code, ran.err);
   }
   assert.deepEqual(readdirSync(empty), []);
+});
+
+test('commands do not wait at the socket of a killed host', { timeout: 20_000 }, async (t) => {
+  const scene = new Scene(t);
+  const { child, exited } = await scene.run('console.log(); setInterval(() => {}, 1000);');
+  child.kill('SIGKILL');
+  await exited;
+  for (const words of ['queue list', 'user list', 'watch a', 'lock a', 'elect a']) {
+    const { code, err } = await quorate([...words.split(' '), '-e', scene.dir, '--timeout', '1h']);
+    assert.match(err, /connection refused/, words);
+    assert.equal(code, EXIT.unavailable, words);
+  }
 });
 
 test('a command goes on at the next host, also in a directory with a long path', async (t) => {
