@@ -222,7 +222,6 @@ export class Store {
     return this.#control.alarms;
   }
 
-  /** Users and roles. */
   get auth(): AuthState {
     return this.#control.rights.state;
   }
@@ -246,7 +245,6 @@ export class Store {
     return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
   }
 
-  /** See Control.abandoned(). */
   abandonedLeases(max: number): LeaseId[] {
     return this.#control.abandoned(max);
   }
@@ -259,6 +257,11 @@ export class Store {
   /** The keys of a lease, sorted; none if the lease does not exist. */
   leaseKeys(lease: LeaseId): Key[] {
     return this.#control.leases.keysOf(lease).toArray();
+  }
+
+  /** Number of a lease's keys. It may include keys that a range deletion has just deleted. O(1). @internal */
+  leaseKeyCount(lease: LeaseId): number {
+    return this.#control.leases.keyCountNow(lease);
   }
 
   /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */

@@ -45,7 +45,7 @@ function addListing(program: Command, io: CliIo): void {
   examples(exported, 'quorate export > everything.jsonl', 'quorate export users/ | gzip > users.jsonl.gz');
   exported.addHelpText(
     'after',
-    '\nA key that expires has "ttlMs": its remaining time, rounded up to seconds and counted from the import.\nA key of a granted lease also has "lease".',
+    '\nA key that expires has "ttlMs": its remaining time, rounded up to seconds and counted from the import.\nA key of a granted or shared lease also has "lease".',
   );
   const imported = clientCommand(program, 'import', 'Write the keys that quorate, etcdctl or Consul has exported.')
     .argument('[file]', 'default, and for -: standard input')

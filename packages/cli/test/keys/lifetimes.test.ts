@@ -60,15 +60,19 @@ testModes('export and import keep leases and their remaining time', async (t, mo
   try {
     await source.kv.put('plain', '');
     await source.kv.put('session', '', { ttlMs: 900_000 });
+    await source.kv.put('twin/a', '', { ttlMs: 900_000 });
+    await source.kv.put('twin/b', '', { lease: (await source.kv.get('twin/a'))?.lease ?? 0n });
     await source.lock('job', { ttlMs: 900_000 });
     const { out } = await quorate(['export', '-e', from.address]);
-    // Only the lock's lease is granted again, because granted leases are limited to a million.
-    assert.deepEqual(out.match(/"key":"[a-z]+(?=.*"lease")/g), ['"key":"job']);
+    // A lease that is one key's own is not granted again, because granted leases are limited to a million.
+    assert.deepEqual(out.match(/"key":"[a-z]+(?=.*"lease")/g), ['"key":"job', '"key":"twin', '"key":"twin']);
     for (const [{ address }, store] of [
       [to, target],
       [from, source],
     ] as const) {
-      assert.equal((await load(address, out)).out, 'imported 3 keys\n');
+      assert.equal((await load(address, out)).out, 'imported 5 keys\n');
+      const twins = await store.kv.range({ prefix: 'twin/' });
+      assert.equal(new Set(twins.keyValues.map(({ lease }) => lease)).size, 1);
       assert.equal((await store.kv.get('plain'))?.lease, 0n);
       const { remainingSeconds } = await store.leases.timeToLive((await store.kv.get('session'))?.lease ?? 0n);
       assert.ok(remainingSeconds > 600 && remainingSeconds <= 900);

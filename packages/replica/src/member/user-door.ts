@@ -48,7 +48,9 @@ export interface Caller {
 
 /** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
 export type ServedStore = StoreReader &
-  Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse'> & { readonly dates?: Store['dates'] | undefined };
+  Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'leaseKeyCount'> & {
+    readonly dates?: Store['dates'] | undefined;
+  };
 
 type Done = (result: Result<Response>) => void;
 
@@ -356,6 +358,7 @@ function judgedStore(
     },
     alarms: () => door.store().alarms(),
     lease: (lease) => door.store().lease(lease),
+    leaseKeyCount: (lease) => door.store().leaseKeyCount(lease),
     // Permissions for leases() and leaseKeys() are checked in permissions.ts when the response is built.
     leases: () => door.store().leases(),
     leaseKeys: (lease) => door.store().leaseKeys(lease),

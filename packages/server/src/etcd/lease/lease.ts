@@ -115,7 +115,7 @@ export class LeaseService {
       TTL: Math.floor(leftMs / 1000),
       grantedTTL: lease.ttlSeconds,
       keys,
-      ofKey: ofKey && lease.ttlMs !== undefined,
+      ofKey: ofKey && lease.ttlMs !== undefined && door.store().leaseKeyCount(ID) <= 1,
     };
   }
 
