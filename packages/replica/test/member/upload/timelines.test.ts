@@ -139,14 +139,15 @@ test('a cluster that finds a second writer in its timeline leaves it', async () 
   assert.equal(backed.names('/_notes/left-').length, 1);
 });
 
+function forcesAfter(clusterVersion: number): number[] {
+  const directory = Directory.of([]);
+  const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
+  const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
+  directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
+  return [directory, Directory.decode(directory.encode())].map(({ forces }) => forces.length);
+}
+
 test('a force below cluster version 7 leaves the bytes of the state as release 0.6.0 has them', () => {
-  const forcesAfter = (clusterVersion: number): number[] => {
-    const directory = Directory.of([]);
-    const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
-    const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
-    directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
-    return [directory, Directory.decode(directory.encode())].map(({ forces }) => forces.length);
-  };
   assert.deepEqual(
     [forcesAfter(6), forcesAfter(7)],
     [
