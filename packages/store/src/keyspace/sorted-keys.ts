@@ -84,7 +84,10 @@ export class SortedKeys {
     function* visit(from: number, end: number): Generator<Key, void> {
       const [first, last] = [blocks[from], blocks[end - 1]];
       if (first === undefined || isSkipped({ key: first[0] as Key, rangeEnd: `${last?.at(-1)}\0` })) return;
-      if (end - from === 1) return yield* first;
+      if (end - from === 1) {
+        yield* first;
+        return;
+      }
       const middle = (from + end) >>> 1;
       yield* visit(from, middle);
       yield* visit(middle, end);
