@@ -75,6 +75,7 @@ import { NumberedCommands } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { isUnhindered, runPlainPut } from './write/plain-put.js';
 import type { RevisionDates } from './write/revision-dates.js';
+import { scansTooMuch } from './write/scans.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
 import { NO_EVENTS, refusal, refused, Writer } from './write/writer.js';
 
@@ -453,6 +454,7 @@ export class Store {
   }
 
   #transaction(writer: Writer, operation: TxnOperation): Response {
+    if (scansTooMuch(operation, this.keyspace, this.clusterVersion)) return refusal('too-many-operations');
     const path = choosePath(operation, this.keyspace);
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }
@@ -517,12 +519,9 @@ export class Store {
     });
   }
 
-  /** Earlier counts are derived from whole commands, so they are of no use once the current command has changed a key. */
-  readonly #walkNow: WalkNow = (operation, revision) => {
-    const { earlier, ...view } = { ...this.#view(), root: this.keyspace.tree.freeze(), revision };
-    const hasCounts = revision === this.#revision && earlier !== undefined;
-    return this.#walk(hasCounts ? { ...view, earlier } : view, operation);
-  };
+  /** These walks count by a scan in slices. An earlier count would do its work at once, for each range of the command. */
+  readonly #walkNow: WalkNow = (operation, revision) =>
+    this.#walk({ ...this.#view(), earlier: undefined, root: this.keyspace.tree.freeze(), revision }, operation);
 
   /** Like range(), but reads incrementally from a frozen view, so later commands do not affect the result. Call release() when done. */
   rangeInSlices(operation: RangeOperation): RangeInSlices | ErrorResponse {

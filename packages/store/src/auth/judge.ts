@@ -28,7 +28,7 @@ import {
   type RangeOperation,
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
-import { hasOnlyMarkers, mayHaveMarkers, mirrorsAt, ownersOf, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
 export type OtherDemand =
@@ -72,6 +72,8 @@ export class Judge {
   readonly #clusterVersion: () => number;
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
+  /** The permissions that cover a large lease. No range spares the check of each marker, and a lease is renewed again and again. */
+  readonly #covering = new WeakMap<object, readonly KeyRanges[]>();
 
   constructor(state: AuthState, leases: LeaseKeys, clusterVersion: () => number) {
     this.#state = state;
@@ -190,9 +192,7 @@ export class Judge {
 
   #covers(ranges: KeyRanges, range: KeyRange): boolean {
     if (ranges.covers(range)) return true;
-    return (
-      this.#knowsRecipes && ownersOf(range, this.#clusterVersion())?.every((owner) => ranges.covers(owner)) === true
-    );
+    return this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => ranges.covers(owner));
   }
 
   #mayAttachOnce(write: KeyRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
@@ -228,7 +228,12 @@ export class Judge {
   }
 
   #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
-    return this.#holdsForLease(lease, (range) => this.#covers(ranges, range));
+    const edition = this.#leases.editionOf?.(lease);
+    const covering = (edition && this.#covering.get(edition)) ?? [];
+    if (covering.includes(ranges)) return true;
+    if (!this.#holdsForLease(lease, (range) => this.#covers(ranges, range))) return false;
+    if (edition !== undefined) this.#covering.set(edition, [...covering, ranges]);
+    return true;
   }
 
   #holdsForLease(lease: LeaseId, holds: (range: KeyRange) => boolean): boolean {

@@ -24,14 +24,12 @@ export function mirrorsAt(clusterVersion: number): readonly Key[] {
   return clusterVersion < QUEUE_KEYS_VERSION ? FIRST_MIRRORS : MIRRORS;
 }
 
-/** Returns the ranges to which all keys in `range` belong, or undefined unless these keys are records of one recipe. */
-export function ownersOf(range: KeyRange, clusterVersion: number): readonly KeyRange[] | undefined {
+/** Whether the keys in `range` are records of one recipe, and `holds` for all ranges to which they belong. */
+export function holdsForOwners(range: KeyRange, clusterVersion: number, holds: (owner: KeyRange) => boolean): boolean {
   const { key, rangeEnd } = range;
-  if (key.startsWith(MARKERS)) return rangeEnd === undefined ? writtenRangesOf(key) : undefined;
+  if (key.startsWith(MARKERS)) return rangeEnd === undefined && holdsForWritten(key, holds);
   const mirror = mirrorsAt(clusterVersion).find((prefix) => isBelow(prefix, range));
-  return mirror === undefined
-    ? undefined
-    : [{ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) }];
+  return mirror !== undefined && holds({ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) });
 }
 
 /** Whether all keys in the range are markers of `once`. */
@@ -48,19 +46,24 @@ function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
   return key.startsWith(prefix) && (rangeEnd === undefined || rangeEnd.startsWith(prefix));
 }
 
-function writtenRangesOf(marker: Key): readonly KeyRange[] | undefined {
+/** Parses one range at a time, because a caller without any permission may send a name with a million of them. */
+function holdsForWritten(marker: Key, holds: (owner: KeyRange) => boolean): boolean {
   const idAt = marker.lastIndexOf('#');
   // A marker that is named after its id ends with a slash and a digest. Such a name says nothing about its owner.
-  if (idAt <= MARKERS.length || marker.includes('/', idAt)) return undefined;
-  return marker
-    .slice(MARKERS.length, idAt)
-    .split(',')
-    .map((range) => {
-      const [key = '', rangeEnd] = range.split('|', 2).map(unescaped);
-      return { key, rangeEnd };
-    });
+  if (idAt <= MARKERS.length || marker.includes('/', idAt)) return false;
+  for (let from = MARKERS.length; from <= idAt; ) {
+    const comma = marker.indexOf(',', from);
+    const end = comma < 0 || comma > idAt ? idAt : comma;
+    const text = marker.slice(from, end);
+    const [key = '', rangeEnd] = text.includes('|') ? text.split('|', 2) : [text];
+    if (!holds({ key: unescaped(key), rangeEnd: rangeEnd === undefined ? undefined : unescaped(rangeEnd) }))
+      return false;
+    from = end + 1;
+  }
+  return true;
 }
 
 function unescaped(text: string): Key {
+  if (!text.includes('%')) return text;
   return text.replace(/%([0-9a-f]{2})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
 }

@@ -10,6 +10,7 @@ import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { Leases, LIGHT_KEY_LEASE_VERSION } from './leases.js';
+import { MARKERS } from './marker-account.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
 import { RevisionIndex } from './revision-index.js';
@@ -65,9 +66,11 @@ export class Keyspace {
   readonly judgedLeases: LeaseKeys = {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
+    editionOf: (lease) => this.leases.keysNow(lease).edition,
     keysOf: (lease, isSkipped) => {
-      const count = (): void => {
-        this.workBytes += PERMISSION_WORK_BYTES;
+      const count = (key: Key): void => {
+        // The name of a marker is parsed.
+        this.workBytes += PERMISSION_WORK_BYTES + (key.startsWith(MARKERS) ? key.length : 0);
       };
       return this.leases.visitKeys(lease, count, isSkipped);
     },

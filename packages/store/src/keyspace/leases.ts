@@ -159,10 +159,14 @@ export class Leases {
   }
 
   /** Like keysOf(), but does no work for the keys after the caller stops. Calls `onVisit` for each key, even a deleted one. */
-  *visitKeys(lease: LeaseId, onVisit: () => void, isSkipped?: (range: KeyRange) => boolean): Generator<Key, void> {
+  *visitKeys(
+    lease: LeaseId,
+    onVisit: (key: Key) => void,
+    isSkipped?: (range: KeyRange) => boolean,
+  ): Generator<Key, void> {
     const keys = this.keysNow(lease);
     for (const key of isSkipped === undefined ? keys : keys.except(isSkipped)) {
-      onVisit();
+      onVisit(key);
       this.expandAt?.(key);
       if (this.expandAt === undefined || this.keysNow(lease).has(key)) yield key;
     }

@@ -10,11 +10,19 @@ import { lowerBound } from './tree.js';
 
 export const BLOCK_KEYS_MAX = 128;
 const COPIED_KEYS_MAX = 16;
+const EDITIONS = new WeakMap<SortedKeys, object>();
 
 export class SortedKeys {
   /** Blocks in ascending order, none of them empty. */
   #blocks: Key[][] = [];
   size = 0;
+
+  /** See LeaseKeys.editionOf(). A field would cost memory in each of a million small sets. */
+  get edition(): object | undefined {
+    if (this.#blocks.length <= 1) return undefined;
+    if (!EDITIONS.has(this)) EDITIONS.set(this, {});
+    return EDITIONS.get(this);
+  }
 
   get first(): Key | undefined {
     return this.#blocks[0]?.[0];
@@ -32,6 +40,7 @@ export class SortedKeys {
   /** Adds a key that is not in the set. */
   add(key: Key): void {
     this.size++;
+    EDITIONS.delete(this);
     const at = this.#blockIndex(key);
     const block = this.#blocks[at];
     if (block === undefined) {

@@ -15,10 +15,12 @@ export interface ReadView {
   /** Compares two values. The default compares them byte by byte. */
   readonly compare?: ((left: Uint8Array, right: Uint8Array) => number) | undefined;
   /** Counts keys at past revisions without a scan (EarlierCounts). A count of undefined means that the caller must scan the range. */
-  readonly earlier?: {
-    count(operation: RangeOperation): number | undefined;
-    pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void;
-  };
+  readonly earlier?:
+    | {
+        count(operation: RangeOperation): number | undefined;
+        pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void;
+      }
+    | undefined;
 }
 
 /** Number of live keys in the range at the latest revision. O(log n). */

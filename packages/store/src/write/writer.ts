@@ -9,6 +9,7 @@ import { type UpdateRefusal, updatedValue } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { COMPARE_WORK_BYTES } from '../model/options.js';
 import {
   checksLimit,
   type DeleteOperation,
@@ -345,8 +346,9 @@ export class Writer {
     return response;
   }
 
-  /** A caller without a limit on results does not expect an incomplete response. */
   #countScan(steps: number): void {
+    this.#keyspace.workBytes += COMPARE_WORK_BYTES * Math.ceil(steps);
+    // A caller without a limit on results does not expect an incomplete response.
     if (this.#demand.resultsMax === Number.POSITIVE_INFINITY) return;
     this.#scanned += steps;
     this.#longestScan = Math.max(this.#longestScan, steps);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put, txn } from '@quorate/testkit/common/store';
+import { holdsForOwners } from '../../src/auth/recipe-keys.js';
 import { type Operation, rangeOf, Store } from '../../src/index.js';
 import { SortedKeys } from '../../src/keyspace/sorted-keys.js';
 
@@ -59,4 +60,43 @@ test('the keys of a lease are checked by ranges, and no key outside the ranges i
     }),
   ];
   assert.ok(visited.includes('b') && visited.length <= 128 && calls < 20, `${visited.length} keys, ${calls} calls`);
+});
+
+test('comparisons are bounded when they are applied, and reads count as work', () => {
+  const store = new Store(platform);
+  store.raiseClusterVersion(7);
+  apply(
+    store,
+    txn(
+      [],
+      times(2_000, (at) => put(`a${at}`, '')),
+    ),
+  );
+  const compare = { key: 'a', rangeEnd: 'b', target: 'version', result: 'equal', operand: 1 } as const;
+  const kinds = [400, 600].map((count) =>
+    apply(
+      store,
+      txn(
+        times(count, () => compare),
+        [put('c', '')],
+      ),
+    ),
+  );
+  assert.deepEqual([kinds[0]?.kind, kinds[1]], ['txn', { kind: 'error', code: 'too-many-operations' }]);
+  const { workBytes } = store.keyspace;
+  isCutShort(
+    store,
+    times(10, () => rangeOf('a', 'b', { minModRevision: 1e9 })),
+  );
+  assert.ok(store.keyspace.workBytes - workBytes >= 20_000);
+});
+
+test("a marker's name is parsed only as far as its first denied range", () => {
+  const owners: string[] = [];
+  const marker = { key: 'quorate/once/a%2c|b,,c,d#1', rangeEnd: undefined };
+  assert.equal(
+    holdsForOwners(marker, 7, ({ key, rangeEnd }) => owners.push(`${key} ${rangeEnd}`) < 3),
+    false,
+  );
+  assert.deepEqual(owners, ['a, b', ' undefined', 'c undefined']);
 });

@@ -171,6 +171,8 @@ describe('the leases of a user', () => {
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
     // Only the 89 keys of the block that spans both permissions are checked one by one.
     assert.equal(state.workBytes - workBytes, 16 * 89);
+    as(cluster, 'root', [leased('z')]);
+    assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['error']);
   });
 
   it('are checked only as far as the verdict needs, and once for a whole transaction', () => {

@@ -103,7 +103,13 @@ export class KvService {
 
   #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
     const operation = loneRangeOperation(request);
-    this.#readWithBackpressure(request.serializable, reply, () => this.#answerRange(operation, reply));
+    const answer = (): void => this.#answerRange(operation, reply);
+    // The count at an earlier revision goes through the changes since then.
+    this.#readWithBackpressure(
+      request.serializable,
+      reply,
+      operation.revision > 0 ? this.#inTurn(reply, answer) : answer,
+    );
   }
 
   #getDirectly(request: Uint8Array, call: DirectCall): boolean {
@@ -199,12 +205,16 @@ export class KvService {
       const operations = [...kept.success, ...kept.failure];
       this.#whenSortable(operations, reply, (reservation) => this.#query(kept, reply, reservation));
     };
-    // One read barrier releases all waiting reads together. A read that has to wait for its turn goes through the checks again.
+    this.#readWithBackpressure(isSerializable, reply, isCostly ? this.#inTurn(reply, query) : query);
+  }
+
+  /** One read barrier releases all waiting reads together. A read that has to wait for its turn goes through the checks again. */
+  #inTurn(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, read: () => void): () => void {
     const inTurn = (): void => {
       if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, inTurn));
-      else turns.run(query);
+      else turns.run(read);
     };
-    this.#readWithBackpressure(isSerializable, reply, isCostly ? inTurn : query);
+    return inTurn;
   }
 
   #query(operation: TxnOperation, reply: Reply<TxnResponse>, reservation: SortReservation): void {

@@ -1,0 +1,68 @@
+/**
+ * Bounds the keys that one transaction compares or searches for slots. Every member visits them in one turn, and a request of a few
+ * kilobytes may name the same keys thousands of times.
+ */
+import type { Keyspace } from '../keyspace/keyspace.js';
+import { slotRange } from '../keyspace/slots.js';
+import type { Key, KeyRange, TxnOperation } from '../model/types.js';
+import { countLatest } from '../read/read-view.js';
+
+/** So many keys take about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
+export const SCANNED_KEYS_MAX = 1_000_000;
+/** First cluster version in which applying a transaction checks that limit. */
+const SCAN_LIMIT_VERSION = 7;
+/** A slot of a rate limit is parsed and sorted, which takes as long as so many plain visits of a key. */
+const SLOT_WEIGHT = 4;
+/** Bytes of a compared value that take as long as the visit of its key. */
+const VALUE_BYTES = 256;
+
+export interface Scan {
+  readonly range: KeyRange;
+  readonly weight: number;
+}
+
+export function scansOf(txn: TxnOperation): Scan[] {
+  const scans: Scan[] = [];
+  const limits: Key[] = [];
+  const visit = ({ compares, success, failure }: TxnOperation): void => {
+    for (const compare of compares) {
+      const weight = compare.target === 'value' ? 1 + compare.operand.length / VALUE_BYTES : 1;
+      if (compare.rangeEnd !== undefined) scans.push({ range: compare, weight });
+    }
+    for (const branch of [success, failure]) {
+      for (const operation of branch) {
+        if (operation.kind === 'txn') visit(operation);
+        else if (operation.kind === 'put' && operation.update?.slots !== undefined) limits.push(operation.key);
+      }
+    }
+  };
+  visit(txn);
+  // Limits that do not lie within each other visit no key twice.
+  let outer: Key | undefined;
+  for (const prefix of limits.toSorted()) {
+    if (outer !== undefined && prefix.startsWith(outer)) scans.push({ range: slotRange(prefix), weight: SLOT_WEIGHT });
+    else outer = prefix;
+  }
+  return scans;
+}
+
+/** Returns the work of the scans in keys, or undefined if that is too much. */
+export function totalWork(scans: readonly Scan[], workOf: (scan: Scan) => number): number | undefined {
+  let [total, largest] = [0, 0];
+  for (const scan of scans) {
+    const work = workOf(scan);
+    total += work;
+    largest = Math.max(largest, work);
+    if (total - largest > SCANNED_KEYS_MAX) return undefined;
+  }
+  return total;
+}
+
+/** Only live keys count here, because members differ in the deleted keys that they still hold. */
+export function scansTooMuch(txn: TxnOperation, { tree, versions }: Keyspace, clusterVersion: number): boolean {
+  const scans = clusterVersion < SCAN_LIMIT_VERSION ? [] : scansOf(txn);
+  return (
+    scans.length > 1 &&
+    totalWork(scans, ({ range, weight }) => weight * countLatest(tree.root, versions, range)) === undefined
+  );
+}
