@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
   type Catalog,
+  listFulls,
   openArchive,
   readCatalog,
   readTimelines,
@@ -68,7 +69,7 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
       await sleep(STARTING_MS);
       status = await statusOf(context);
     }
-    const { timeline, uploadedIndex = 0 } = status?.backup ?? {};
+    const { timeline, writer, uploadedIndex = 0 } = status?.backup ?? {};
     if (timeline === undefined) throw new Error('the member names no timeline of a backup');
     const own = await archive.readTimeline(timeline, signal);
     if (own === undefined)
@@ -76,15 +77,25 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
         forces,
         doubt: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
-    return {
-      forces,
-      doubt: uploadedIndex === 0 ? UNCOMPARED : undefined,
-      ...(await readEvidence(archive, own, signal)),
-    };
+    const isCompared = uploadedIndex > 0 && (await hasLastFile(archive, timeline, writer, uploadedIndex, signal));
+    return { forces, doubt: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
     return { forces, doubt: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
   }
+}
+
+/** The leader may be writing to another place, such as a bare mount point. A leader of release 0.6.0 names no writer. */
+async function hasLastFile(
+  archive: Archive,
+  timeline: string,
+  writer: string | undefined,
+  index: number,
+  signal: AbortSignal,
+): Promise<boolean> {
+  if (writer === undefined) return true;
+  for await (const file of archive.listLogs(timeline, index - 1, signal)) if (file.writer === writer) return true;
+  return (await listFulls(archive, timeline, signal)).some((full) => full.writer === writer && full.index >= index);
 }
 
 async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Evidence> {

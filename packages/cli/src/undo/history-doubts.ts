@@ -71,9 +71,15 @@ export async function doubtRivals(
   wasIdleSince: (sinceMs: number) => boolean | Promise<boolean>,
 ): Promise<boolean> {
   for (const { id, timeMs: beganMs, latestMs } of rivals) {
-    if (timeMs < beganMs || (timeMs > latestMs && !(await wasIdleSince(latestMs)))) continue;
-    warn(io, [`timeline ${id} has another state for that time: a restored or copied cluster was running`]);
-    return true;
+    if (timeMs < beganMs) continue;
+    if (timeMs <= latestMs || (await wasIdleSince(latestMs))) {
+      warn(io, [`timeline ${id} has another state for that time: a restored or copied cluster was running`]);
+      return true;
+    }
+    if (timeMs - latestMs < REMINDER_MS)
+      warn(io, [
+        `the cluster of timeline ${id} wrote until ${momentOf(latestMs)}, and clients may still have used it at that time`,
+      ]);
   }
   return false;
 }

@@ -145,6 +145,8 @@ test('an undo doubts a history that the backup does not confirm', async (t) => {
     uploadedIndex: 0,
   }));
   assert.match(await undo(backup), /has not yet compared .*\n.*nothing was changed/);
+  failing.mock.mockImplementation(() => ({ ...status, state: 'ok', uploadedIndex: 1, writer: '0'.repeat(16) }));
+  assert.match(await undo(backup), /has not yet compared .*\n.*nothing was changed/);
   failing.mock.restore();
   const archive = await openArchive({ url: backup.QUORATE_BACKUP_URL });
   await noteUnproven(archive, status?.timeline ?? '', cluster.status().appliedIndex);

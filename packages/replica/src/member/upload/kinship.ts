@@ -10,7 +10,9 @@ import {
   type LogFile,
   type LogRef,
   listFulls,
+  noteUnproven,
   parseLogName,
+  type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
 import { dateIn } from '../../core/state/command-version.js';
@@ -63,6 +65,26 @@ function postdates({ replica, calendar }: LeaderContext, full: FullRecord): bool
     // A date in the future shows only that a clock was wrong.
     if (second !== undefined) return second * 1000 > full.timeMs && second * 1000 <= calendar.dateMs();
   }
+  return false;
+}
+
+/**
+ * Compares this member's log with the last files of other writers, as a takeover does, and notes if that proves nothing. Returns true if they
+ * are those of another copy. A leader needs this when its files have vanished, because another disk may have been mounted.
+ */
+export async function isForeign(context: LeaderContext, timeline: Timeline, own: readonly string[]): Promise<boolean> {
+  const { archive, attempts } = context;
+  const run = timeline.runs
+    .filter(({ writer }) => !own.includes(writer))
+    .toSorted((one, other) => one.last - other.last)
+    .at(-1);
+  const full = timeline.fulls.findLast((one) => isFinished(one) && !own.includes(one.writer));
+  const file = run && (await readOrFault(context, run.lastFile));
+  const kinship = file === undefined || file instanceof ArchiveError ? 'unproven' : await kinshipOfLog(context, file);
+  const last = Math.max(run?.last ?? 0, full?.index ?? 0);
+  if (last === 0 || (kinship === 'own' && last === run?.last)) return false;
+  if (kinship === 'other' || (full?.record !== undefined && isOfAnotherCopy(context, full.record))) return true;
+  await attempts.repeated((signal) => noteUnproven(archive, timeline.id, last, signal));
   return false;
 }
 

@@ -40,6 +40,7 @@ import type { LeaderContext, MemberContext } from './context.js';
 import { Doubts } from './doubts.js';
 import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
+import { isForeign } from './kinship.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
 import type { Progress } from './progress.js';
 import {
@@ -535,7 +536,8 @@ export class Uploader {
     const written = [...fulls, ...notes.ends, ...runs.map(({ writer, last }) => ({ writer, index: last }))];
     const isShared = written.some(({ writer, index }) => index >= this.#termIndex && !this.#writers.includes(writer));
     // A fork from before this leadership stops a restore as well, and a new full would only hide it.
-    if (isShared || timeline.forks.length > 0) {
+    const isForked = isShared || timeline.forks.length > 0;
+    if (isForked || (this.#hasLostLink && (await isForeign(this.#context, timeline, this.#writers)))) {
       await this.#branch(record);
       return timeline;
     }

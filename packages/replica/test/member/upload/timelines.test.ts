@@ -602,6 +602,10 @@ test("a rolled-back member that starts at a bare mount point writes no full into
   leader.start();
   await backed.write(8, 1_500);
   assert.equal(backed.names('/_notes/unproven-').length, 1);
+  // The next leader's term begins after the other copy's last entry.
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
   bucket.files.clear();
   for (const [name, bytes] of disk) bucket.files.set(name, bytes);
   await backed.write(4, 1_500);
