@@ -117,6 +117,10 @@ async function readEvidence(archive: Archive, own: TimelineRecord, signal: Abort
   }
 }
 
+function rivalOf({ id, latest, highestRevision }: Timeline, { timeMs, revision }: TimelineRecord): Rival {
+  return { id, timeMs, revision, latestMs: latest?.timeMs ?? timeMs, highestRevision };
+}
+
 function branchesOf(
   { timelines }: Catalog,
   line: readonly TimelineRecord[],
@@ -124,13 +128,6 @@ function branchesOf(
   others: readonly Timeline[],
 ): Pick<Evidence, 'losses' | 'rivals'> {
   const losses: Loss[] = [];
-  const rivalOf = ({ id, latest, highestRevision }: Timeline, { timeMs, revision }: TimelineRecord): Rival => ({
-    id,
-    timeMs,
-    revision,
-    latestMs: latest?.timeMs ?? timeMs,
-    highestRevision,
-  });
   const rivals = others.flatMap((other) => (other.record === undefined ? [] : [rivalOf(other, other.record)]));
   for (const record of line) {
     const { id, timeMs, revision, clusterId, parent: branch } = record;
