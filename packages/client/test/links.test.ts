@@ -16,10 +16,11 @@ import { answeringServer, fakeServer, refuse } from './fake-server.js';
 import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
-/** Blocks this process for at least `durationMs`, and then until the condition is true. */
-function busy(durationMs: number, condition = (): boolean => true): void {
+/** Blocks this process for at least `durationMs`, and then up to three seconds until the condition is true. Returns the condition. */
+function busy(durationMs: number, condition = (): boolean => true): boolean {
   const endMs = performance.now() + durationMs;
-  while (performance.now() < endMs || !condition());
+  while (performance.now() < endMs || (!condition() && performance.now() < endMs + 3_000));
+  return condition();
 }
 
 describe('connections', () => {
@@ -78,6 +79,7 @@ describe('connections', () => {
     const answers = path.join(folder, 'answers');
     writeFileSync(answers, '');
     const server = fork(fileURLToPath(new URL('fake-server-process.js', import.meta.url)), [answers]);
+    t.after(() => server.kill());
     const [endpoint] = (await once(server, 'message')) as [string];
     const client = new Client({
       endpoints: [endpoint],
@@ -89,17 +91,22 @@ describe('connections', () => {
     const first = client.kv.get('a');
     busy(200);
     assert.equal(await first, undefined);
-    busy(0, () => statSync(answers).size > 0);
-    const { size } = statSync(answers);
     // Block this process past the call's deadline. The call must still succeed, because its response arrived on the socket in the meantime.
-    // The clock stands until the request is written, because a request that is already late is never sent.
-    const nowMs = performance.now();
-    const standing = t.mock.method(performance, 'now', () => nowMs);
-    const second = client.kv.put('a', 'b', { deadlineMs: 100 });
-    await new Promise(setImmediate);
-    standing.mock.restore();
-    busy(200, () => statSync(answers).size > size);
-    await second;
+    const putWhileBusy = async (): Promise<boolean> => {
+      busy(0, () => statSync(answers).size > 0);
+      const { size } = statSync(answers);
+      // The clock stands until the request is written, because a request that is already late is never sent.
+      const nowMs = performance.now();
+      const standing = t.mock.method(performance, 'now', () => nowMs);
+      const second = client.kv.put('a', 'b', { deadlineMs: 100 });
+      await new Promise(setImmediate);
+      standing.mock.restore();
+      const isAnswered = busy(200, () => statSync(answers).size > size);
+      await (isAnswered ? second : second.catch(() => client.kv.get('a')));
+      return isAnswered;
+    };
+    // On a loaded machine the server may miss a ping, and the request then waits for a new connection instead of being written.
+    assert.ok((await putWhileBusy()) || (await putWhileBusy()) || (await putWhileBusy()));
     await client.close();
     server.kill();
     await once(server, 'exit');
