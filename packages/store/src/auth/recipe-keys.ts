@@ -63,7 +63,22 @@ function holdsForWritten(marker: Key, holds: (owner: KeyRange) => boolean): bool
   return true;
 }
 
+const HEX_DIGITS = '0123456789abcdef';
+const CHUNK_CHARS = 4096;
+
+/** A global replace() would collect all matches first, which takes a hundred times the memory of the text. */
 function unescaped(text: string): Key {
   if (!text.includes('%')) return text;
-  return text.replace(/%([0-9a-f]{2})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 16)));
+  let key = '';
+  for (let at = 0; at < text.length; ) {
+    const codes: number[] = [];
+    while (at < text.length && codes.length < CHUNK_CHARS) {
+      const high = text[at] === '%' ? HEX_DIGITS.indexOf(text[at + 1] ?? '%') : -1;
+      const low = high < 0 ? -1 : HEX_DIGITS.indexOf(text[at + 2] ?? '%');
+      codes.push(low < 0 ? text.charCodeAt(at) : 16 * high + low);
+      at += low < 0 ? 1 : 3;
+    }
+    key += String.fromCharCode(...codes);
+  }
+  return key;
 }

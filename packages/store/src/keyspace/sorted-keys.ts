@@ -19,7 +19,6 @@ export class SortedKeys {
 
   /** See LeaseKeys.editionOf(). A field would cost memory in each of a million small sets. */
   get edition(): object | undefined {
-    if (this.#blocks.length <= 1) return undefined;
     if (!EDITIONS.has(this)) EDITIONS.set(this, {});
     return EDITIONS.get(this);
   }

@@ -431,7 +431,7 @@ export interface LeaseKeys {
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
-  /** Returns an object that stays the same until the lease gains a key. Undefined for a small lease. */
+  /** Returns an object that stays the same until the lease gains a key. */
   editionOf?(lease: LeaseId): object | undefined;
 }
 

@@ -11,6 +11,9 @@ import { countLatest } from '../read/read-view.js';
 export const SCANNED_KEYS_MAX = 1_000_000;
 /** First cluster version in which applying a transaction checks that limit. */
 const SCAN_LIMIT_VERSION = 7;
+/** A live key may lie among 63 deleted ones. More scans than this are charged for that, because the writes just before them may arrange it. */
+const MANY_SCANS = 128;
+const SPARSE_WEIGHT = 8;
 /** A slot of a rate limit is parsed and sorted, which takes as long as so many plain visits of a key. */
 const SLOT_WEIGHT = 4;
 /** Bytes of a compared value that take as long as the visit of its key. */
@@ -61,8 +64,9 @@ export function totalWork(scans: readonly Scan[], workOf: (scan: Scan) => number
 /** Only live keys count here, because members differ in the deleted keys that they still hold. */
 export function scansTooMuch(txn: TxnOperation, { tree, versions }: Keyspace, clusterVersion: number): boolean {
   const scans = clusterVersion < SCAN_LIMIT_VERSION ? [] : scansOf(txn);
+  const factor = scans.length > MANY_SCANS ? SPARSE_WEIGHT : 1;
   return (
     scans.length > 1 &&
-    totalWork(scans, ({ range, weight }) => weight * countLatest(tree.root, versions, range)) === undefined
+    totalWork(scans, ({ range, weight }) => factor * weight * countLatest(tree.root, versions, range)) === undefined
   );
 }

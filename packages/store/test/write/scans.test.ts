@@ -73,7 +73,7 @@ test('comparisons are bounded when they are applied, and reads count as work', (
     ),
   );
   const compare = { key: 'a', rangeEnd: 'b', target: 'version', result: 'equal', operand: 1 } as const;
-  const kinds = [400, 600].map((count) =>
+  const kinds = [100, 200].map((count) =>
     apply(
       store,
       txn(
@@ -93,10 +93,10 @@ test('comparisons are bounded when they are applied, and reads count as work', (
 
 test("a marker's name is parsed only as far as its first denied range", () => {
   const owners: string[] = [];
-  const marker = { key: 'quorate/once/a%2c|b,,c,d#1', rangeEnd: undefined };
+  const marker = { key: 'quorate/once/a%2c%2|b%,,c,d#1', rangeEnd: undefined };
   assert.equal(
     holdsForOwners(marker, 7, ({ key, rangeEnd }) => owners.push(`${key} ${rangeEnd}`) < 3),
     false,
   );
-  assert.deepEqual(owners, ['a, b', ' undefined', 'c undefined']);
+  assert.deepEqual(owners, ['a,%2 b%', ' undefined', 'c undefined']);
 });

@@ -173,6 +173,8 @@ describe('the leases of a user', () => {
     assert.equal(state.workBytes - workBytes, 16 * 89);
     as(cluster, 'root', [leased('z')]);
     assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['error']);
+    as(cluster, 'root', [del('z')]);
+    assert.deepEqual(as(cluster, 'anna', [{ kind: 'lease-renew', lease: 1n, timeMs: 0 }]), ['lease']);
   });
 
   it('are checked only as far as the verdict needs, and once for a whole transaction', () => {
