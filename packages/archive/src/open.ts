@@ -18,6 +18,8 @@ import { type BackupKey, parseKeys } from './format/keys.js';
 export interface OpenOptions {
   /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
   readonly mustExist?: boolean;
+  /** True if the directory has held the backup, so that an unused one in its place is refused too. */
+  readonly wasUsed?: boolean;
   /** The source of Amazon's variables. The default is the process's environment. */
   readonly env?: Environment;
   /** Makes requests patient, and hears why they wait. Without it, each request is one attempt. */
@@ -50,10 +52,10 @@ async function openCredentials(s3: S3Settings, env: Environment): Promise<Creden
 
 async function openBucket(
   target: BackupTarget,
-  { mustExist = false, env = process.env }: OpenOptions,
+  { mustExist = false, wasUsed = false, env = process.env }: OpenOptions,
 ): Promise<Bucket> {
   const location = checkBackupTarget(target, env);
-  if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist);
+  if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, wasUsed);
   const { s3 = {} } = target;
   const credentials = await openCredentials(s3, env);
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);

@@ -86,11 +86,13 @@ export class DirectoryBucket implements Bucket {
   #isSwept = false;
 
   /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
-  constructor(url: string, directory: string, mustExist: boolean) {
+  constructor(url: string, directory: string, mustExist: boolean, wasUsed = false) {
     this.url = url;
     this.#root = resolve(directory);
     this.#queue = DiskQueue.of(this.#root);
-    this.#mustExist = mustExist;
+    this.#mustExist = mustExist || wasUsed;
+    // No directory has an empty identity.
+    if (wasUsed) this.#identity = '';
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {

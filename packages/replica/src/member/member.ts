@@ -90,7 +90,7 @@ async function openIn(
   // - otherwise, in a static cluster, the scheme given in the member list (undefined);
   // - otherwise http (false).
   const isPeerSecure = isSecure || (cluster === undefined ? false : undefined);
-  const startBackup = await backupStarter(settings);
+  const startBackup = await backupStarter(settings, folder.path);
   const times = new MemberTimes();
   let isUnrestored = false;
   const readBackup = backupReader(settings, trace, () => (isUnrestored = true));
@@ -143,8 +143,8 @@ async function openIn(
   );
 }
 
-async function backupStarter({ backup, trace }: MemberSettings): Promise<StartBackup | undefined> {
-  return backup && (await (await import('./upload/open.js')).prepareBackup(backup, trace !== undefined));
+async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {
+  return backup && (await (await import('./upload/open.js')).prepareBackup(backup, dir, trace !== undefined));
 }
 
 function beginningOf({ join, cluster }: MemberSettings): Beginning {

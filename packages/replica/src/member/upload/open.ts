@@ -8,21 +8,36 @@ import { reasonOf } from './attempts.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
+import { UsedDirectory } from './used-directory.js';
 
 type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
 export type StartBackup = (self: Self, seams: Omit<UploadSeams, 'archive'>, driver: Driver) => ContinuousBackup;
 
 /** Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application listens to events. */
-export async function prepareBackup(options: BackupOptions, hasTrace: boolean): Promise<StartBackup> {
-  const archive = await openArchive(options).catch((error: unknown) => {
+export async function prepareBackup(
+  options: BackupOptions,
+  dataDirectory: string,
+  hasTrace: boolean,
+): Promise<StartBackup> {
+  const destination = options.url.replace(/\/+$/, '');
+  const directory = destination.startsWith('file:') ? new UsedDirectory(dataDirectory, destination) : undefined;
+  const archive = await openArchive(options, { wasUsed: directory?.isUsed === true }).catch((error: unknown) => {
     throw invalidArgument(`backup: ${reasonOf(error)}`);
   });
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
-  const destination = url.replace(/\/+$/, '');
   return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) =>
     new ContinuousBackup(
-      { clusterId, memberId, clusterVersionMax, isUnrestored, url, destination, limits: { intervalMs, keepMs } },
+      {
+        clusterId,
+        memberId,
+        clusterVersionMax,
+        isUnrestored,
+        url,
+        destination,
+        directory,
+        limits: { intervalMs, keepMs },
+      },
       { ...seams, archive, trace: hasTrace ? seams.trace : warningTrace(url) },
       driver,
     );

@@ -481,6 +481,8 @@ export class Uploader {
 
   async #survey(record: TimelineRecord): Promise<void> {
     const { archive, attempts, calendar, clock, limits } = this.#context;
+    // The place may have changed since the last upload.
+    await this.#confirm(this.#lastLink);
     // Retention follows each survey, so a short time to keep needs frequent ones.
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
