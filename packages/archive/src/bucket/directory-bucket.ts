@@ -9,6 +9,8 @@ import { sortedNames } from './sorted-names.js';
 
 /** Files are written here first. Listings skip names that start with a dot. */
 const INCOMING = '.incoming';
+/** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
+const SIGNS_OF_USE = [INCOMING, 'timelines'];
 /** A temporary file of this age is left from a crash. */
 const ABANDONED_MS = 86_400_000;
 /** Codes of file systems that lack hard links, or cannot sync a directory. */
@@ -201,7 +203,8 @@ export class DirectoryBucket implements Bucket {
     const identity = `${found.dev}:${found.ino}`;
     if (identity === this.#identity) return;
     // A disk that is mounted again may have another device number.
-    if ((await ifExists(stat(join(root, INCOMING)))) !== undefined) this.#identity = identity;
+    const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(root, name)))));
+    if (signs.some((sign) => sign !== undefined)) this.#identity = identity;
     else if (this.#identity !== undefined) {
       const advice = `mount its disk, or create the folder ${INCOMING} in it to begin anew`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);

@@ -3,6 +3,7 @@ import {
   ArchiveError,
   type Full,
   isFinished,
+  kinOf,
   type LogFile,
   type LogRef,
   listFulls,
@@ -10,6 +11,7 @@ import {
   noteUnchosen,
   noteUnproven,
   readNotes,
+  readTimelines,
   type TimelineRecord,
 } from '@quorate/archive';
 import { encodePublication } from '../../core/members/directory.js';
@@ -71,6 +73,10 @@ export async function claimTimeline(context: LeaderContext, hasHadUploads: boole
     context.start.missedMs ??= Math.floor(context.calendar.dateMs());
     // Nothing here can show whether the cluster was rolled back before now.
     await attempts.repeated((signal) => noteUnproven(archive, timeline.id, appliedIndex - 1, signal));
+    // A timeline that was pruned and comes back may end below its children's branches, which would then pass for its successors.
+    const { children } = kinOf(await attempts.repeated((signal) => readTimelines(archive, signal)), record);
+    for (const child of children)
+      await attempts.repeated((signal) => noteUnchosen(archive, timeline.id, child, signal));
   }
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'owned', record };

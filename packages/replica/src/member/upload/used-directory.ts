@@ -11,22 +11,27 @@ const FILE = 'backup-url';
 const PAUSE_MS = 100;
 const PAUSE_MS_MAX = 60_000;
 
+/** Notes that the backup is at `url`. A restore does that for the member that it writes. */
+export function noteUsed(dataDirectory: string, url: string): void {
+  if (url.startsWith('file:')) writeFileSync(path.join(dataDirectory, FILE), url.replace(/\/+$/, ''), { mode: 0o600 });
+}
+
 export class UsedDirectory {
-  readonly #file: string;
+  readonly #dataDirectory: string;
   readonly #url: string;
   #pauseMs: number = PAUSE_MS;
   #dueMs = 0;
   isUsed: boolean;
 
   constructor(dataDirectory: string, url: string) {
-    this.#file = path.join(dataDirectory, FILE);
+    this.#dataDirectory = dataDirectory;
     this.#url = url;
     this.isUsed = this.#stored() === url;
   }
 
   #stored(): string | undefined {
     try {
-      return readFileSync(this.#file, 'utf8');
+      return readFileSync(path.join(this.#dataDirectory, FILE), 'utf8');
     } catch {
       return undefined;
     }
@@ -40,7 +45,7 @@ export class UsedDirectory {
       .readTimeline(timeline)
       .then((record) => {
         if (record === undefined || !isRunning()) return undefined;
-        writeFileSync(this.#file, this.#url, { mode: 0o600 });
+        noteUsed(this.#dataDirectory, this.#url);
         this.isUsed = true;
         return undefined;
       })

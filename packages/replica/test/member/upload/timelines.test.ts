@@ -613,6 +613,20 @@ test("a rolled-back member that starts at a bare mount point writes no full into
   assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
 });
 
+test('a pruned timeline that comes back is not passed over for its child', async () => {
+  const backed = await BackedUpCluster.started();
+  const { leader, archive } = backed;
+  await backed.write(1, 1_500);
+  const { timeline = '' } = backed.status();
+  leader.kill();
+  await deleteTimeline(archive, timeline);
+  const parent = { timeline, index: 1_000, lastIndex: 1_000 };
+  await archive.ensureTimeline({ id: OTHER, clusterId: 1, parent, timeMs: 1, revision: 1 });
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.deepEqual(backed.names('/_notes/left-'), [`${timeline}/_notes/left-${OTHER}`]);
+});
+
 test('a member that starts at a bare mount point warns until the disk is back', async () => {
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
   const { leader, bucket } = backed;

@@ -25,6 +25,7 @@ test('a member writes nothing into a bare mount point at which it has seen its b
   assert.match(member.cluster.status().backup?.problem ?? '', /mount its disk, or create the folder \.incoming/);
   assert.deepEqual(readdirSync(point), []);
   rmdirSync(point);
+  rmSync(path.join(disk, '.incoming'), { recursive: true });
   renameSync(disk, point);
   await stateIs('ok');
 });
