@@ -7,7 +7,6 @@
  * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
  */
 import { unreachable } from '../bytes/bytes.js';
-import { isInRange } from '../keyspace/cursor.js';
 import { KeyRanges, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { slotRange } from '../keyspace/slots.js';
 import {
@@ -22,7 +21,6 @@ import {
 import {
   type Command,
   checksLimit,
-  type Key,
   type KeyRange,
   type LeaseId,
   type LeaseKeys,
@@ -30,6 +28,7 @@ import {
   type RangeOperation,
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
+import { LeaseVerdicts } from './lease-verdicts.js';
 import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -74,8 +73,7 @@ export class Judge {
   readonly #clusterVersion: () => number;
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
-  /** For each edition of a lease, a key that some permissions do not cover, or undefined. No range spares the check of each marker. */
-  readonly #verdicts = new WeakMap<object, Map<KeyRanges, Key | undefined>>();
+  readonly #verdicts = new LeaseVerdicts();
 
   constructor(state: AuthState, leases: LeaseKeys, clusterVersion: () => number) {
     this.#state = state;
@@ -230,34 +228,24 @@ export class Judge {
   }
 
   #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
-    const holds = (range: KeyRange): boolean => this.#covers(ranges, range);
-    const span = this.#leases.span(lease);
-    if (span === undefined || holds(span)) return true;
-    const edition = this.#leases.editionOf?.(lease) ?? {};
-    const verdicts = this.#verdicts.get(edition) ?? new Map<KeyRanges, Key | undefined>();
-    const denied = verdicts.get(ranges);
-    if (denied === undefined && verdicts.has(ranges)) return true;
-    // A deletion keeps the edition, so a denial lasts only as long as its key.
-    if (denied !== undefined && this.#isAttached(lease, denied)) return false;
-    const key = this.#keyOutside(lease, holds);
-    this.#verdicts.set(edition, verdicts.set(ranges, key));
-    return key === undefined;
-  }
-
-  #isAttached(lease: LeaseId, key: Key): boolean {
-    for (const found of this.#leases.keysOf(lease, (range) => !isInRange(key, range))) if (found === key) return true;
-    return false;
-  }
-
-  #keyOutside(lease: LeaseId, holds: (range: KeyRange) => boolean): Key | undefined {
-    for (const key of this.#leases.keysOf(lease, holds)) if (!holds({ key, rangeEnd: undefined })) return key;
-    return undefined;
+    const [edition, clusterVersion] = [this.#leases.editionOf?.(lease), this.#clusterVersion()];
+    const known = edition && this.#verdicts.get(edition, clusterVersion, ranges);
+    if (known !== undefined) return known;
+    let chars = 0;
+    const isCovered = this.#holdsForLease(lease, (range) => {
+      chars += range.key.length;
+      return this.#covers(ranges, range);
+    });
+    if (edition !== undefined) this.#verdicts.note(edition, clusterVersion, ranges, isCovered, chars);
+    return isCovered;
   }
 
   #holdsForLease(lease: LeaseId, holds: (range: KeyRange) => boolean): boolean {
     // Fast path: if the condition holds for a range that contains all of the lease's keys, the keys need not be checked one by one.
     const span = this.#leases.span(lease);
-    return span === undefined || holds(span) || this.#keyOutside(lease, holds) === undefined;
+    if (span === undefined || holds(span)) return true;
+    for (const key of this.#leases.keysOf(lease, holds)) if (!holds({ key, rangeEnd: undefined })) return false;
+    return true;
   }
 
   #permissionsOf({ roles }: User): readonly Permission[] {

@@ -10,18 +10,13 @@ import { lowerBound } from './tree.js';
 
 export const BLOCK_KEYS_MAX = 128;
 const COPIED_KEYS_MAX = 16;
-const EDITIONS = new WeakMap<SortedKeys, object>();
 
 export class SortedKeys {
   /** Blocks in ascending order, none of them empty. */
   #blocks: Key[][] = [];
   size = 0;
-
-  /** See LeaseKeys.editionOf(). A field would cost memory in each of a million small sets. */
-  get edition(): object | undefined {
-    if (!EDITIONS.has(this)) EDITIONS.set(this, {});
-    return EDITIONS.get(this);
-  }
+  /** See LeaseEdition. */
+  changes = 0;
 
   get first(): Key | undefined {
     return this.#blocks[0]?.[0];
@@ -39,7 +34,7 @@ export class SortedKeys {
   /** Adds a key that is not in the set. */
   add(key: Key): void {
     this.size++;
-    EDITIONS.delete(this);
+    this.changes++;
     const at = this.#blockIndex(key);
     const block = this.#blocks[at];
     if (block === undefined) {
@@ -66,12 +61,14 @@ export class SortedKeys {
     if (block.length === 1) this.#blocks.splice(at, 1);
     else this.#blocks[at] = block.toSpliced(index, 1);
     this.size--;
+    this.changes++;
     return true;
   }
 
   clear(): void {
     this.#blocks = [];
     this.size = 0;
+    this.changes++;
   }
 
   /** A copy of all keys, in ascending order. */

@@ -431,8 +431,13 @@ export interface LeaseKeys {
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
-  /** Returns an object that stays the same until the lease gains a key. */
-  editionOf?(lease: LeaseId): object | undefined;
+  /** Returns undefined if the lease's keys may change unnoticed. */
+  editionOf?(lease: LeaseId): LeaseEdition | undefined;
+}
+
+/** A lease has the same keys while this object and its number of changes are the same. */
+export interface LeaseEdition {
+  readonly changes: number;
 }
 
 /** Whether an operation may pass the `no-space` alarm. */
