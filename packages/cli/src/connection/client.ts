@@ -52,8 +52,16 @@ export function isShared({ addresses }: Reach): boolean {
 /** Fails at a shared directory whose host does not answer. A killed host leaves its socket behind, where a lock would wait for ever. */
 async function clientOf(reach: Reach): Promise<Client> {
   const { Range } = SERVICES['etcdserverpb.KV'];
-  if (isShared(reach)) await callOnce(reach, Range, { key: Buffer.from('any'), serializable: true, countOnly: true });
-  return new Client(settingsOf(reach));
+  const client = new Client(settingsOf(reach));
+  if (!isShared(reach)) return client;
+  // The call is repeated until the timeout, because another process may be about to take over.
+  await client
+    .call(Range, { key: Buffer.from('any'), serializable: true, countOnly: true })
+    .catch(async (error: unknown) => {
+      await client.close();
+      throw clientFailure(error);
+    });
+  return client;
 }
 
 /** Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its timeout. */
@@ -131,6 +139,7 @@ export function callOnce<Request, Response>(
     } catch (error) {
       if (!(error instanceof ClientError)) throw error;
       const isUnconnected = error.endpoint === undefined && error.grpcName === 'UNAVAILABLE';
+      if (isUnconnected && socketPathIn(address) !== undefined) throw new TryNext(`${address}: ${error.message}`);
       if (isUnconnected) return await callAsJson(reach, address, method, request);
       throw attemptFailure(address, error);
     } finally {

@@ -257,6 +257,12 @@ export class Driver implements NetworkInput {
 
   // ---- time ------------------------------------------------------------------------------------------------------
 
+  /** Runs the next tick now. */
+  hurry(): void {
+    this.#dueMs = Math.min(this.#dueMs, this.#clock.nowMs());
+    this.#wake();
+  }
+
   readonly #wake = (): void => {
     if (this.#isOver) return;
     const lateMs = this.#clock.nowMs() - this.#dueMs;

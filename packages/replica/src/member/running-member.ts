@@ -163,6 +163,7 @@ export class RunningMember implements BareMember {
     }
     if (member.#haltError === undefined) {
       member.#fileCheck.start();
+      member.#hurryIfAlone();
       if (options.listen !== undefined) {
         member.#peerFinder.watch();
         member.#roundTrips.measure();
@@ -171,6 +172,15 @@ export class RunningMember implements BareMember {
     }
     await member.stopped;
     throw member.#haltError;
+  }
+
+  /** A script may close its store before the first tick, each time. Its history would then never be compacted, and fill the quota. */
+  #hurryIfAlone(): void {
+    const { replica } = this.#driver;
+    if (replica.state.directory.list().length > 1) return;
+    replica.read((result) => {
+      if (result.ok) queueMicrotask(() => this.#driver.hurry());
+    });
   }
 
   async ready(): Promise<void> {
