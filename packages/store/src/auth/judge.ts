@@ -230,7 +230,8 @@ export class Judge {
   #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
     const [edition, clusterVersion] = [this.#leases.editionOf?.(lease), this.#clusterVersion()];
     const known = edition && this.#verdicts.get(edition, clusterVersion, ranges);
-    if (known !== undefined) return known;
+    // A deletion can only lift a denial.
+    if (known === true || (known === false && this.#leases.hasDeletedKeys?.() !== true)) return known;
     let chars = 0;
     const isCovered = this.#holdsForLease(lease, (range) => {
       chars += range.key.length;

@@ -7,7 +7,8 @@ import type { LeaseEdition } from '../model/types.js';
 
 /** Characters of checked keys from which a verdict is kept. The quota counts those keys, and the verdicts take far less memory. */
 const COSTLY_CHARS = 16_384;
-const VERDICTS_PER_LEASE_MAX = 16;
+/** Characters of a lease's keys that pay for one verdict, so that the verdicts of many users stay small beside those keys. */
+const CHARS_PER_VERDICT = 256;
 
 interface Verdicts {
   readonly changes: number;
@@ -30,7 +31,7 @@ export class LeaseVerdicts {
   note(edition: LeaseEdition, clusterVersion: number, ranges: KeyRanges, isCovered: boolean, chars: number): void {
     if (chars < COSTLY_CHARS) return;
     const byRanges = this.#valid(edition, clusterVersion)?.byRanges ?? new Map<KeyRanges, boolean>();
-    if (byRanges.size >= VERDICTS_PER_LEASE_MAX) byRanges.clear();
+    if (byRanges.size >= chars / CHARS_PER_VERDICT) byRanges.clear();
     this.#byLease.set(edition, { changes: edition.changes, clusterVersion, byRanges: byRanges.set(ranges, isCovered) });
   }
 }

@@ -66,8 +66,8 @@ export class Keyspace {
   readonly judgedLeases: LeaseKeys = {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
-    // A pending deletion has yet to detach its keys.
-    editionOf: (lease) => (this.leases.expandAt === undefined ? this.leases.keysNow(lease) : undefined),
+    editionOf: (lease) => this.leases.keysNow(lease),
+    hasDeletedKeys: () => this.leases.expandAt !== undefined,
     keysOf: (lease, isSkipped) => {
       const count = (key: Key): void => {
         // The name of a marker is parsed.

@@ -431,8 +431,9 @@ export interface LeaseKeys {
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
-  /** Returns undefined if the lease's keys may change unnoticed. */
-  editionOf?(lease: LeaseId): LeaseEdition | undefined;
+  editionOf?(lease: LeaseId): LeaseEdition;
+  /** Whether a pending deletion has yet to detach its keys, which no edition shows. */
+  hasDeletedKeys?(): boolean;
 }
 
 /** A lease has the same keys while this object and its number of changes are the same. */
