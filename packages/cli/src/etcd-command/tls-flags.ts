@@ -57,6 +57,7 @@ export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls)
       allowedHosts: hosts,
       checkSource: !skipsSource,
       plain: peers.every(({ isSecure }) => isSecure) ? 'refused' : 'allowed',
+      ...(peers.some(isPlain) && { plainAt: peers.filter(isPlain).map(({ address }) => address) }),
     },
     selfSigned: {
       clients: forClients?.isAutomatic === true,

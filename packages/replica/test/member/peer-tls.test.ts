@@ -1,7 +1,7 @@
 /** Tests TLS between members: which peers are accepted, and replacing certificates, CAs and revocation lists at runtime. */
 import assert from 'node:assert/strict';
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { connect } from 'node:net';
+import { connect, createConnection } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -204,6 +204,24 @@ test('a running cluster changes over to TLS, one member after the other', async 
     }
   }
   await closed(portOf(members[0] as Started), undefined);
+});
+
+test('a member that listens with and without TLS takes plain connections only at the address for them', async (t) => {
+  const ca = new TestCa(t);
+  const [secure, plain] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`) as [string, string];
+  const { events } = await start({
+    peer: { listen: secure, alsoListen: [plain] },
+    tls: { ...files(ca, 'a'), caFile: ca.caFile, plain: 'allowed', plainAt: [plain] },
+  });
+  const refusals = (): number => events.filter(({ name }) => name === 'tls-refused').length;
+  for (const [address, count] of [
+    [plain, 0],
+    [secure, 1],
+  ] as const) {
+    const socket = createConnection(Number(address.split(':')[1]), '127.0.0.1').on('error', () => {});
+    await new Promise((resolve) => socket.end('x'.repeat(100)).resume().on('close', resolve));
+    await waitUntil(() => refusals() === count);
+  }
 });
 
 test('a half-written pair leaves the old one in use, and a revoked certificate is refused', async (t) => {

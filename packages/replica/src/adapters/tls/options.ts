@@ -36,4 +36,6 @@ export interface TlsOptions {
   readonly cipherSuites?: readonly string[];
   /** Whether to accept connections without TLS. Accepting them lets a running cluster migrate to TLS. Default: `refused`. */
   readonly plain?: 'refused' | 'allowed';
+  /** The only peer addresses (host:port) at which `plain: 'allowed'` holds. Default: all. @internal */
+  readonly plainAt?: readonly string[];
 }

@@ -105,7 +105,9 @@ export class TlsTransport implements Transport {
     return socketServer((socket) => {
       this.#greeting.add(socket);
       socket.once('close', () => this.#greeting.delete(socket));
-      if (this.#credentials.options.plain === 'allowed') servePlainToo(socket, acceptor, onSocket);
+      const { plain, plainAt } = this.#credentials.options;
+      if (plain === 'allowed' && (plainAt?.some((address) => hasReached(socket, address)) ?? true))
+        servePlainToo(socket, acceptor, onSocket);
       else acceptor.accept(socket);
     }, connectionsMax);
   }
@@ -119,6 +121,14 @@ export class TlsTransport implements Transport {
     for (const acceptor of this.#acceptors.splice(0)) acceptor.close();
     for (const socket of this.#greeting) socket.destroy();
   }
+}
+
+/** Whether an inbound connection has come to the listener at `address`. */
+function hasReached({ localAddress = '', localPort }: Socket, address: string): boolean {
+  const { host, port } = parseAddress(address);
+  const local = localAddress.replace(/^::ffff:/, '');
+  const hosts = ['0.0.0.0', '::', local, ...(local === '::1' || local.startsWith('127.') ? ['localhost'] : [])];
+  return port === localPort && hosts.includes(host);
 }
 
 /** Distinguishes TLS errors from lost connections. */

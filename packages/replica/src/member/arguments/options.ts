@@ -336,6 +336,7 @@ const TLS: Shape<TlsOptions> = {
   maxVersion: checks.optional(tlsVersion),
   cipherSuites: checks.optional(checks.listOf(checks.oneOf(...CIPHER_SUITES), 'a list of cipher suites')),
   plain: checks.optional(checks.oneOf('refused', 'allowed')),
+  plainAt: checks.optional(checks.listOf(address(1), 'a list of host:port')),
 };
 
 const OPEN: Shape<OpenOptions> = {
