@@ -9,10 +9,13 @@ import { open } from '../../src/index.js';
 test('the history of a store that is closed before its first tick does not fill the quota', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-brief-'));
   t.after(() => rmSync(dir, { recursive: true }));
-  for (let run = 0; run < 40; run++) {
+  for (let version = 1; version <= 40; version++) {
     const member = await open({ dir, quotaBytes: 2 ** 21 });
-    await member.kv.put('a', Buffer.alloc(100_000, run)).finally(() => member.close());
+    try {
+      await member.kv.put('a', Buffer.alloc(100_000, version));
+      assert.equal((await member.kv.get('a'))?.version, version);
+    } finally {
+      await member.close();
+    }
   }
-  const member = await open({ dir, quotaBytes: 2 ** 21 });
-  assert.equal((await member.kv.get('a').finally(() => member.close()))?.version, 40);
 });
