@@ -176,9 +176,8 @@ export class RunningMember implements BareMember {
 
   /** A script may close its store before the first tick, each time. Its history would then never be compacted, and fill the quota. */
   #hurryIfAlone(): void {
-    const { replica } = this.#driver;
-    if (replica.state.directory.list().length > 1) return;
-    replica.read((result) => {
+    if (this.door.hasPeers) return;
+    this.#driver.replica.read((result) => {
       if (result.ok) queueMicrotask(() => this.#driver.hurry());
     });
   }
