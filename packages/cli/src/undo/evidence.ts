@@ -20,7 +20,7 @@ import { statusOf, UNCOMPARED } from './from-backup.js';
 
 /** Milliseconds for which the bucket may hold up an undo that has no other need of it. */
 const LISTING_MS_MAX = 5000;
-/** The same for a backup with several timelines, or with files that no leader has compared. It needs a longer listing. */
+/** Milliseconds for the longer listing of a backup with several timelines, or with files that no leader has compared. */
 const CATALOG_MS_MAX = 60_000;
 /** Milliseconds between looks at a leader that is about to compare the backup with its log. */
 const STARTING_MS = 100;

@@ -1,5 +1,5 @@
 /**
- * What a cluster remembers of `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
+ * A cluster remembers each `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
  * its history from the last commit until the force may not be the one that clients saw.
  */
 import { SEVENTH_VERSION } from '@quorate/store';
