@@ -2,7 +2,7 @@
 import { anchorsIn } from '@quorate/api/common/tls-files';
 import type { Bucket } from './bucket/bucket.js';
 import { type CredentialSource, credentialSource, defaultCredentials } from './bucket/credentials.js';
-import { DirectoryBucket } from './bucket/directory-bucket.js';
+import { DirectoryBucket, type LastGeneration } from './bucket/directory-bucket.js';
 import { RETRY_POLICY, systemWaiter } from './bucket/retrying-bucket.js';
 import { readSettingFile } from './bucket/setting-file.js';
 import {
@@ -18,8 +18,8 @@ import { type BackupKey, parseKeys } from './format/keys.js';
 export interface OpenOptions {
   /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
   readonly mustExist?: boolean;
-  /** True if the directory has held the backup, so that an unused one in its place is refused too. */
-  readonly wasUsed?: boolean;
+  /** Makes a directory refuse requests if it is unused, or older than the one that last held the backup. */
+  readonly lastGeneration?: LastGeneration;
   /** The source of Amazon's variables. The default is the process's environment. */
   readonly env?: Environment;
   /** Makes requests patient, and hears why they wait. Without it, each request is one attempt. */
@@ -52,10 +52,10 @@ async function openCredentials(s3: S3Settings, env: Environment): Promise<Creden
 
 async function openBucket(
   target: BackupTarget,
-  { mustExist = false, wasUsed = false, env = process.env }: OpenOptions,
+  { mustExist = false, lastGeneration, env = process.env }: OpenOptions,
 ): Promise<Bucket> {
   const location = checkBackupTarget(target, env);
-  if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, wasUsed);
+  if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
   const { s3 = {} } = target;
   const credentials = await openCredentials(s3, env);
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);

@@ -11,6 +11,8 @@ import { sortedNames } from './sorted-names.js';
 const INCOMING = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
 const SIGNS_OF_USE = [INCOMING, 'timelines'];
+/** The file with the directory's generation, which tells it from the directories that had its path before. */
+const GENERATION = '.generation';
 /** A temporary file of this age is left from a crash. */
 const ABANDONED_MS = 86_400_000;
 /** Codes of file systems that lack hard links, or cannot sync a directory. */
@@ -78,23 +80,36 @@ async function publish(temporary: string, path: string): Promise<boolean> {
   return true;
 }
 
+/** Returns the generation of the directory that last held the backup at this path, 0 if that is unknown, and undefined if none has. */
+export type LastGeneration = () => number | undefined;
+
 export class DirectoryBucket implements Bucket {
   readonly url: string;
   readonly #root: string;
   readonly #queue: DiskQueue;
+  readonly #lastGeneration: LastGeneration;
   #mustExist: boolean;
-  /** The device and inode of the directory when it was last seen in use. */
+  /** The device and inode of the directory when it was last seen in use, and the generation that was expected then. */
   #identity: string | undefined;
   #isSwept = false;
 
   /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
-  constructor(url: string, directory: string, mustExist: boolean, wasUsed = false) {
+  constructor(url: string, directory: string, mustExist: boolean, lastGeneration: LastGeneration = () => undefined) {
     this.url = url;
     this.#root = resolve(directory);
     this.#queue = DiskQueue.of(this.#root);
-    this.#mustExist = mustExist || wasUsed;
-    // No directory has an empty identity.
-    if (wasUsed) this.#identity = '';
+    this.#mustExist = mustExist;
+    this.#lastGeneration = lastGeneration;
+  }
+
+  /** Returns the directory's generation. A directory that has none gets `next`. */
+  async claim(next: number, signal?: AbortSignal): Promise<number> {
+    const found = await this.#run(`reading ${GENERATION}`, signal, async () => {
+      await this.#checkRoot();
+      return this.#checkGeneration();
+    });
+    if (found === undefined) await this.put(GENERATION, Buffer.from(`${next}\n`), signal);
+    return found ?? next;
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
@@ -193,22 +208,37 @@ export class DirectoryBucket implements Bucket {
    */
   async #checkRoot(): Promise<void> {
     const root = this.#root;
+    const last = this.#lastGeneration();
     const found = await ifExists(stat(root));
     if (found === undefined) {
       this.#identity = undefined;
-      if (!this.#mustExist) return;
+      if (!this.#mustExist && last === undefined) return;
       throw new BucketError('no-bucket', `the directory ${root} does not exist: mount its disk, or create it`);
     }
     this.#mustExist = true;
-    const identity = `${found.dev}:${found.ino}`;
+    const identity = `${found.dev}:${found.ino}:${last}`;
     if (identity === this.#identity) return;
     // A disk that is mounted again may have another device number.
     const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(root, name)))));
-    if (signs.some((sign) => sign !== undefined)) this.#identity = identity;
-    else if (this.#identity !== undefined) {
-      const advice = `mount its disk, or create the folder ${INCOMING} in it to begin anew`;
-      throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
+    if (signs.some((sign) => sign !== undefined)) {
+      if (last !== undefined) await this.#checkGeneration();
+      this.#identity = identity;
+    } else if (this.#identity !== undefined || last !== undefined) {
+      throw this.#replaced(`create the folder ${INCOMING} in it to begin anew`);
     }
+  }
+
+  /** A mount point that was once written to has an earlier generation than the disk that the operator has accepted since. */
+  async #checkGeneration(): Promise<number | undefined> {
+    const text = await ifExists(readFile(join(this.#root, GENERATION), 'utf8'));
+    if (text === undefined) return undefined;
+    if (/^\d{1,15}\s*$/.test(text) && Number(text) >= (this.#lastGeneration() ?? 0)) return Number(text);
+    throw this.#replaced(`delete the file ${GENERATION} in it to go on there`);
+  }
+
+  #replaced(remedy: string): BucketError {
+    const problem = `the directory ${this.#root} is no longer the one with the backup`;
+    return new BucketError('no-bucket', `${problem}: mount its disk, or ${remedy}`);
   }
 
   /** The members' user owns the directory, and must not be able to lead root's writes and deletions out of it. */

@@ -132,6 +132,11 @@ export class RetryingBucket implements Bucket {
     return this.#repeat((each) => this.#bucket.delete(name, each), this.#timesOfSending(0), signal);
   }
 
+  claim(next: number, signal?: AbortSignal): Promise<number | undefined> {
+    const send: Send<number | undefined> = async (each) => this.#bucket.claim?.(next, each);
+    return this.#repeat(send, this.#timesOfReading(0), signal);
+  }
+
   #timesOfSending(bytes: number): Times {
     const { timeoutMs } = this.#policy;
     const transferMs = bytes / BYTES_PER_MS_MIN;

@@ -22,7 +22,7 @@ import { type CheckRecord, withinConfig } from './check-record.js';
 import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
-import { type Branch, isTimeline, type Timeline } from './timeline.js';
+import { type Branch, isPlace, isTimeline, type Place, type Timeline } from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -82,6 +82,8 @@ export interface Publication {
   readonly firstVoters?: readonly FirstVoter[];
   /** Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6. */
   readonly timeline?: Timeline;
+  /** Set only in an entry with the id 0, from cluster version 7 on. */
+  readonly place?: Place;
 }
 
 const FIRST_VOTER: Shape<FirstVoter> = { id: isInteger, mark: [(value) => value === (value as number) >>> 0] };
@@ -96,6 +98,7 @@ export const PUBLICATION: Shape<Publication> = {
   instance: [isText],
   firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
   timeline: [isTimeline],
+  place: [isPlace],
 };
 
 const RECORDED: Shape<RecordedMember> = {
@@ -126,6 +129,7 @@ interface DirectoryRecord {
   readonly timeline?: Timeline | undefined;
   /** Present only while there is no timeline. */
   readonly branch?: Branch | undefined;
+  readonly place?: Place | undefined;
   /** Present only in a snapshot that a member has taken or sent. It describes that member, and is not replicated. */
   readonly origin?: OriginStamp | undefined;
 }
@@ -182,6 +186,7 @@ export class Directory {
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
+  #place: Place | undefined;
   #stamp: unknown;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
@@ -259,6 +264,10 @@ export class Directory {
     return this.#timeline;
   }
 
+  get place(): Place | undefined {
+    return this.#place;
+  }
+
   /**
    * Whether the latest check has found no majority for this member's hash, and another hash at a member that is still there. A member that
    * was forced to continue alone is never checked again, so the doubt must leave with the others.
@@ -325,6 +334,11 @@ export class Directory {
       this.#begin(publication.timeline);
       return;
     }
+    if (publication.place !== undefined) {
+      this.#place = publication.place;
+      this.#changed();
+      return;
+    }
     if (publication.firstVoters !== undefined) {
       if (this.#firstVoters.length === 0) this.#firstVoters = publication.firstVoters;
       this.#changed();
@@ -380,6 +394,7 @@ export class Directory {
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,
       branch: this.#branch,
+      place: this.#place,
       origin,
     };
     return new TextEncoder().encode(JSON.stringify(record));
@@ -405,6 +420,7 @@ export class Directory {
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;
     directory.#branch = record.branch;
+    directory.#place = record.place;
     directory.#stamp = record.origin;
     return directory;
   }

@@ -8,7 +8,7 @@
  *
  * A cluster that has never had a backup has neither, so its state keeps the bytes of version 5.
  */
-import { type Check, hasShape, isInteger, type Shape } from '../common/json-shape.js';
+import { type Check, hasShape, isInteger, isText, type Shape } from '../common/json-shape.js';
 
 /** The place where a history has left a timeline. */
 export interface Branch {
@@ -23,6 +23,15 @@ export interface Timeline {
   readonly id: string;
   readonly parent?: Branch | undefined;
 }
+
+/** The directory to which the cluster has last uploaded. A new member learns from it that a bare mount point is no new place. */
+export interface Place {
+  readonly url: string;
+  /** Grows whenever the cluster begins to use another directory, at this URL or another. */
+  readonly generation: number;
+}
+
+export const isPlace: Check = (value) => hasShape<Place>(value, { url: isText, generation: isInteger });
 
 const isId: Check = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
 const BRANCH: Shape<Branch> = { id: isId, index: isInteger };

@@ -41,6 +41,8 @@ export interface Start {
 export interface MemberContext extends UploadSeams {
   readonly replica: Replica;
   readonly ids: DirectoryIds;
+  /** Names the bucket and the prefix. */
+  readonly destination: string;
   readonly limits: UploadLimits;
   readonly backlog: Backlog;
   readonly keeps: Keeps;

@@ -19,7 +19,6 @@ import { Keeps } from './keeps.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
 import { Uploader } from './uploader.js';
-import type { UsedDirectory } from './used-directory.js';
 
 const BUSY_LOOKS = 4;
 /** Looks per `lookMs` while a leader waits for its first entry or its timeline, or while the member stops. */
@@ -40,7 +39,6 @@ export interface ContinuousBackupOptions extends DirectoryIds {
   readonly clusterVersionMax: number;
   /** True if this start looked for a backup to restore, and found none. */
   readonly isUnrestored?: boolean | undefined;
-  readonly directory?: UsedDirectory | undefined;
   readonly limits?: Partial<UploadLimits>;
 }
 
@@ -77,6 +75,7 @@ export class ContinuousBackup {
       ...seams,
       replica,
       limits,
+      destination: options.destination,
       ids: { clusterId: options.clusterId, memberId: options.memberId },
       backlog: new Backlog(replica, seams, limits),
       keeps: new Keeps(replica, limits.keepMs),
@@ -203,8 +202,6 @@ export class ContinuousBackup {
     if (this.#isOver || replica.hasHalted) return this.stop();
     backlog.look();
     this.#followTimeline();
-    if (this.#timeline !== undefined)
-      this.#options.directory?.look(this.#context.archive, this.#timeline, () => !this.#isOver);
     if (this.#mayUpload) {
       const uploader = this.#currentUploader();
       if (this.#finished !== undefined) uploader.hurry();

@@ -1,6 +1,7 @@
 /** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
 import { openArchive } from '@quorate/archive';
 import type { Driver } from '../../core/driver.js';
+import type { Replica } from '../../core/replica.js';
 import type { Tracer } from '../../seams/index.js';
 import { invalidArgument } from '../arguments/kinds.js';
 import type { BackupOptions } from '../interface/backup.js';
@@ -8,7 +9,7 @@ import { reasonOf } from './attempts.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
-import { UsedDirectory } from './used-directory.js';
+import { wasRestoredFrom } from './place.js';
 
 type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
@@ -21,13 +22,19 @@ export async function prepareBackup(
   hasTrace: boolean,
 ): Promise<StartBackup> {
   const destination = options.url.replace(/\/+$/, '');
-  const directory = destination.startsWith('file:') ? new UsedDirectory(dataDirectory, destination) : undefined;
-  const archive = await openArchive(options, { wasUsed: directory?.isUsed === true }).catch((error: unknown) => {
+  const unplaced = wasRestoredFrom(dataDirectory, destination) ? 0 : undefined;
+  let replica: Replica | undefined;
+  const lastGeneration = (): number | undefined => {
+    const place = replica?.state.directory.place;
+    return place?.url === destination ? place.generation : unplaced;
+  };
+  const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
     throw invalidArgument(`backup: ${reasonOf(error)}`);
   });
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
-  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) =>
-    new ContinuousBackup(
+  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) => {
+    ({ replica } = driver);
+    return new ContinuousBackup(
       {
         clusterId,
         memberId,
@@ -35,12 +42,12 @@ export async function prepareBackup(
         isUnrestored,
         url,
         destination,
-        directory,
         limits: { intervalMs, keepMs },
       },
       { ...seams, archive, trace: hasTrace ? seams.trace : warningTrace(url) },
       driver,
     );
+  };
 }
 
 /** Turns problems into warnings of the process, because a backup must not fail in silence. */

@@ -32,6 +32,7 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
+import { SEVENTH_VERSION } from '@quorate/store';
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 import { Attempts, reasonOf } from './attempts.js';
@@ -42,6 +43,7 @@ import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { isForeign } from './kinship.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
+import { claimPlace } from './place.js';
 import type { Progress } from './progress.js';
 import {
   bytesAfter,
@@ -56,7 +58,18 @@ import {
 } from './survey.js';
 import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task = 'takeover' | 'log' | 'chain' | 'full' | 'survey' | 'prune' | 'note' | 'choice' | 'clock' | 'doubt';
+type Task =
+  | 'takeover'
+  | 'place'
+  | 'log'
+  | 'chain'
+  | 'full'
+  | 'survey'
+  | 'prune'
+  | 'note'
+  | 'choice'
+  | 'clock'
+  | 'doubt';
 type Subject =
   | 'gap'
   | 'damage'
@@ -125,6 +138,7 @@ export class Uploader {
   readonly #notes: EndNotes;
   /** Whether a survey has yet to be followed by a look at the other timelines, which needs this one's first full. */
   #isChoiceDue = false;
+  #isPlaceDue = true;
   /** The index of the full that retention has last read and found whole. */
   #provenIndex: number | undefined;
   /** The date in the future that has been noted in the bucket. */
@@ -178,6 +192,8 @@ export class Uploader {
       this.#start('takeover', () => this.#takeOver());
       return;
     }
+    if (this.#isPlaceDue && this.#context.replica.state.store.clusterVersion >= SEVENTH_VERSION)
+      this.#start('place', () => this.#claimPlace());
     if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
     if (this.#doubts.isDue) this.#start('doubt', () => this.#noteDoubts(record));
     const log = this.#log;
@@ -197,6 +213,11 @@ export class Uploader {
     const endMs = log?.end.timeMs ?? 0;
     if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
       this.#start('clock', () => this.#noteClock(record, endMs));
+  }
+
+  async #claimPlace(): Promise<void> {
+    this.#isPlaceDue = false;
+    await claimPlace(this.#context);
   }
 
   /** Once the wrong date has come, only this note shows that the writes before it are older than their marks. */
@@ -483,6 +504,7 @@ export class Uploader {
     const { archive, attempts, calendar, clock, limits } = this.#context;
     // The place may have changed since the last upload.
     await this.#confirm(this.#lastLink);
+    this.#isPlaceDue = true;
     // Retention follows each survey, so a short time to keep needs frequent ones.
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
