@@ -52,18 +52,23 @@ export const PAGES: readonly Page[] = [
       Clients: ['ClientError'],
     },
   },
+  { name: 'open', entry: 'index', sections: { 'Opening a member': ['open', 'openStandalone'] } },
+  { name: 'shared', entry: 'index', sections: { 'Sharing a directory': ['SharedOptions', 'SharedStore'] } },
   {
-    name: 'open',
+    name: 'member',
     entry: 'index',
-    sections: {
-      'Opening a member': ['open', 'openStandalone'],
-      'The member': ['MemberStore', 'MemberKv'],
-      'Sharing a directory': ['SharedOptions', 'SharedStore'],
-      Membership: ['MemberStore.cluster', 'staticIds'],
-      'Users and roles': ['MemberStore.auth'],
-      Metrics: ['MemberStore.metrics'],
-      Restoring: ['restore', 'inspectSnapshot'],
-    },
+    sections: { 'The member': ['MemberStore', 'MemberKv'], Metrics: ['MemberStore.metrics'] },
+  },
+  {
+    name: 'cluster',
+    entry: 'index',
+    sections: { Membership: ['MemberStore.cluster', 'staticIds', 'MemberInfo', 'CheckResult'] },
+  },
+  { name: 'auth', entry: 'index', sections: { 'Users and roles': ['MemberStore.auth', 'AuthOptions'] } },
+  {
+    name: 'backup',
+    entry: 'index',
+    sections: { 'Continuous backup': ['BackupOptions', 'BackupStatus'], Restoring: ['restore', 'inspectSnapshot'] },
   },
   {
     name: 'connect',
