@@ -1,5 +1,5 @@
 # The image of a member: docker build -t quorate -f deploy/Dockerfile .
-# The image for etcd's place: docker build -t quorate-etcd --target etcd -f deploy/Dockerfile .
+# The etcd-compatible image: docker build -t quorate-etcd --target etcd -f deploy/Dockerfile .
 # `make image` writes both in the same shape without a container engine; a test keeps their settings equal.
 ARG NODE=24-bookworm
 

@@ -10,7 +10,7 @@ export function addPlayground(program: Command, io: CliIo, parsePort: (value: st
   const command = program
     .command('playground')
     .description(
-      'Run a cluster on this machine, and break it by clicks on a web page. Ctrl-C stops it and deletes its data.',
+      'Run a cluster on this machine, and inject failures from a web page. Ctrl-C stops it and deletes its data.',
     )
     .option('--members <number>', `number of members, from ${MEMBERS_MIN} to ${MEMBERS_MAX}`, parseMembers, 5)
     .option('--port <number>', 'port of the page (default: a free one)', parsePort)

@@ -1,4 +1,4 @@
-/** The playground: a real cluster on this machine that the person breaks by clicks. */
+/** The playground: a real cluster on this machine, whose members the user kills and disconnects. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
