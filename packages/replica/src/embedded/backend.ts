@@ -135,7 +135,7 @@ export class MemberBackend implements Backend {
 
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
     return this.#bounded(call, 'rejected', async () => {
-      const operation = unlessUnder(rangeOperation(request), keyOf(request.unlessUnder));
+      const operation = unlessUnder(rangeOperation(request), request.unlessUnder ?? [], keyOf);
       await this.#catchUp(request.serializable === true ? 'serializable' : 'linearizable', {});
       this.reads.total += 1;
       this.#checkRead?.(operation);

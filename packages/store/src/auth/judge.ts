@@ -172,9 +172,8 @@ export class Judge {
           this.#covers(ranges.write, operation) && (!operation.returnPrevious || this.#covers(ranges.read, operation))
         );
       case 'range': {
-        const { unlessUnder } = operation;
         const maySeeTwins =
-          unlessUnder === undefined || this.#covers(ranges.read, keyRangeOf(prefixInterval(unlessUnder)));
+          operation.unlessUnder?.every((twin) => this.#covers(ranges.read, keyRangeOf(prefixInterval(twin)))) ?? true;
         return maySeeTwins && this.#covers(ranges.read, operation);
       }
       case 'txn': {

@@ -126,8 +126,8 @@ export interface RangeOperation extends KeyRange {
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
-  /** A prefix: the key `key` + X is left out if `unlessUnder` + X exists. The log cannot hold this filter. @internal */
-  readonly unlessUnder?: Key;
+  /** Prefixes: the key `key` + X is left out if one of them + X exists. The log cannot hold this filter. @internal */
+  readonly unlessUnder?: readonly Key[];
 }
 
 export function rangeOf(key: Key, rangeEnd: Key | undefined, options: Partial<RangeOperation> = {}): RangeOperation {

@@ -24,6 +24,10 @@ import { Selection } from './selection.js';
 const VERSIONS_PER_STEP = 16;
 /** Work of finding one key from the root. */
 const LOOKUP_WORK = 3;
+/** Bytes of a key whose copy counts as one unit of work. */
+const BYTES_PER_WORK = 256;
+/** Most prefixes of the filter `unlessUnder` that count. The filter is only a hint, which etcd ignores altogether. */
+const TWIN_PREFIXES_MAX = 32;
 /** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
 const DROPPED = undefined as never;
 
@@ -245,14 +249,16 @@ export class RangeWalk {
 
   /** Whether the filter `unlessUnder` leaves a key out. */
   #hasTwin(version: Version): boolean {
-    const { key: prefix, unlessUnder: twinPrefix } = this.operation;
-    if (twinPrefix === undefined) return false;
+    const { key: prefix, unlessUnder: twinPrefixes } = this.operation;
+    if (twinPrefixes === undefined) return false;
     const { versions } = this.record;
     const key = versions.keys.text(versions.keyHandle(version));
     if (!key.startsWith(prefix)) return false;
-    this.work += LOOKUP_WORK;
-    const twin = newestVersion(this.#view.root, versions, twinPrefix + key.slice(prefix.length));
-    return twin !== NO_VERSION && !isTombstone(twin);
+    return twinPrefixes.some((twinPrefix) => {
+      this.work += LOOKUP_WORK + Math.floor(twinPrefix.length / BYTES_PER_WORK);
+      const twin = newestVersion(this.#view.root, versions, twinPrefix + key.slice(prefix.length));
+      return twin !== NO_VERSION && !isTombstone(twin);
+    });
   }
 
   /** Finds the current key's version at the requested revision. Returns undefined if the search must continue in the next step. */
@@ -284,9 +290,13 @@ export class RangeWalk {
 }
 
 /** Adds the filter `unlessUnder` to a read that is no part of a transaction. A read of one key or of a past revision ignores it. */
-export function unlessUnder(operation: RangeOperation, prefix: Key): RangeOperation {
-  const isIgnored = prefix === '' || operation.rangeEnd === undefined || operation.revision > 0;
-  return isIgnored ? operation : { ...operation, unlessUnder: prefix };
+export function unlessUnder(
+  operation: RangeOperation,
+  prefixes: readonly Uint8Array[],
+  keyOf: (bytes: Uint8Array) => Key,
+): RangeOperation {
+  if (prefixes.length === 0 || operation.rangeEnd === undefined || operation.revision > 0) return operation;
+  return { ...operation, unlessUnder: prefixes.slice(0, TWIN_PREFIXES_MAX).map((prefix) => keyOf(prefix)) };
 }
 
 function neverKept(): never {

@@ -2,7 +2,7 @@
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
  * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
  *
- * Quorate leaves the delayed jobs out as it sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
+ * Quorate leaves out the delayed jobs and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -24,8 +24,8 @@ const GETS_MAX = 100;
 const MARKS_MIN = 16;
 /** Number of pages of jobs to pass over, beyond which one scan of the queue costs less than sorting it for each page. */
 const PASSED_PAGES_MAX = 8;
-/** Most negative priorities whose marks a scan follows side by side. */
-const SCANNED_PRIORITIES_MAX = 16;
+/** Most negative priorities whose marks are followed side by side, by the store's filter or by a scan. */
+const FOLLOWED_PRIORITIES_MAX = 16;
 
 /** Jobs of one priority, from one revision up to another. */
 export interface Page {
@@ -39,6 +39,16 @@ export interface Page {
 interface Sorted {
   readonly found: readonly KeyState[];
   readonly more: boolean;
+}
+
+/** The prefixes below which a job's id keeps the job out of a page, and the number of keys there. */
+interface Passed {
+  readonly prefixes: readonly string[];
+  readonly count: number;
+}
+
+function joined(one: Passed, other: Passed): Passed {
+  return { prefixes: [...one.prefixes, ...other.prefixes], count: one.count + other.count };
 }
 
 /**
@@ -85,15 +95,24 @@ export class Pages {
 
   /** Reads the oldest jobs of a priority, from a revision on. `priorities` is the result of priorities(). */
   async page(priority: number, from: number, priorities: readonly number[]): Promise<Page> {
-    const sorted = await this.#sorted(priority, from, this.#size);
-    const page = await this.#pageOf(priority, sorted, priority === 0);
-    if (page.jobs.length > 0 || page.next === undefined) return page;
     const lower = priority === 0 ? priorities.filter((each) => each < 0) : [];
-    if (lower.length > SCANNED_PRIORITIES_MAX || priorities.length === this.#size) return page;
-    const passed = [this.#keys.of('delays', ''), ...lower.map((each) => this.#keys.priority(each, ''))];
-    const counts = await Promise.all(passed.map((prefix) => this.#count(prefix)));
-    if (counts.reduce((sum, count) => sum + count) <= PASSED_PAGES_MAX * this.#size) return page;
-    return await this.#pageOf(priority, await this.#scanned(priority, page.next, passed), false);
+    const canFollow = lower.length <= FOLLOWED_PRIORITIES_MAX && priorities.length < this.#size;
+    const delays = await this.#passed([this.#keys.of('delays', '')]);
+    const marks = await this.#passed(canFollow ? lower.map((each) => this.#keys.priority(each, '')) : []);
+    // Few marks are cheaper to read than to look up for each job.
+    const isFollowed = marks.count >= this.#size;
+    const passed = isFollowed ? joined(delays, marks) : delays;
+    const sorted = await this.#sorted(priority, from, this.#size, passed);
+    const page = await this.#pageOf(priority, sorted, passed, priority === 0 && !isFollowed);
+    const all = joined(delays, marks);
+    if (page.jobs.length > 0 || page.next === undefined || !canFollow || all.count <= PASSED_PAGES_MAX * this.#size)
+      return page;
+    return await this.#pageOf(priority, await this.#scanned(priority, page.next, all.prefixes), delays, false);
+  }
+
+  async #passed(prefixes: readonly string[]): Promise<Passed> {
+    const counts = await Promise.all(prefixes.map((prefix) => this.#count(prefix)));
+    return { prefixes: prefixes.filter((_, at) => counts[at] !== 0), count: counts.reduce((sum, one) => sum + one, 0) };
   }
 
   /** Reads the keys of one job, except for its claim and its crashes. Only the job's value tells where its mark is. */
@@ -106,21 +125,22 @@ export class Pages {
     return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
   }
 
-  async #pageOf(priority: number, { found, more }: Sorted, mayHaveLower: boolean): Promise<Page> {
+  async #pageOf(priority: number, { found, more }: Sorted, passed: Passed, mayHaveLower: boolean): Promise<Page> {
     const keys = this.#keys;
     const [first, last] = [found[0], found.at(-1)].map((state) => state && turnOf(priority, state));
     if (first === undefined || last === undefined) return { jobs: [], next: undefined };
     if (more && first === last) {
       // One transaction has added more jobs than a page holds.
-      const whole = await this.#pageOf(priority, await this.#sorted(priority, first, 0, last), priority === 0);
+      const all = await this.#sorted(priority, first, 0, passed, last);
+      const whole = await this.#pageOf(priority, all, passed, priority === 0);
       return { jobs: whole.jobs, next: last + 1 };
     }
     const lower = mayHaveLower ? await this.#lowerBetween(first, last) : undefined;
     const start = this.#prefixOf(priority).length;
     let own = found.map((state) => ({ id: state.key.slice(start), state })).filter(({ id }) => !lower?.has(id));
-    if ((await this.#count(keys.of('delays', ''))) > 0) {
-      const delays = await this.#get(own.map(({ id }) => keys.of('delays', id)));
-      own = own.filter((_, index) => delays[index] === undefined);
+    for (const prefix of passed.prefixes) {
+      const twins = await this.#get(own.map(({ id }) => prefix + id));
+      own = own.filter((_, index) => twins[index] === undefined);
     }
     const jobs = priority === 0 ? [] : await this.#get(own.map(({ id }) => keys.of('jobs', id)));
     return {
@@ -136,17 +156,16 @@ export class Pages {
     return new Set(keyValues.map(({ key }) => this.#keys.parse(textOf(key))?.id));
   }
 
-  async #sorted(priority: number, from: number, limit: number, to = this.#revision): Promise<Sorted> {
+  async #sorted(priority: number, from: number, limit: number, passed: Passed, to = this.#revision): Promise<Sorted> {
     const order =
       priority === 0
         ? ({ sortTarget: 'CREATE', minCreateRevision: from, maxCreateRevision: to } as const)
         : ({ sortTarget: 'MOD', minModRevision: from, maxModRevision: to } as const);
     const range = prefixRange(octets(this.#prefixOf(priority)));
     const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
-    // The filter costs the store a lookup for each job, so it pays only if the delayed jobs could fill a page.
-    const delays = this.#keys.of('delays', '');
-    const undelayed = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: octets(delays) });
-    const filtered = (await this.#count(delays)) < this.#size ? undefined : await this.#filter.use(undelayed);
+    // The filter costs the store a lookup for each job, so it pays only if the jobs to pass over could fill a page.
+    const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: passed.prefixes.map(octets) });
+    const filtered = passed.count < this.#size ? undefined : await this.#filter.use(others);
     const { keyValues, more } = filtered ?? (await this.#range(request));
     return { found: keyValues.map(stateOf), more };
   }

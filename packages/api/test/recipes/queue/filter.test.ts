@@ -6,7 +6,7 @@ import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { testStoreIn } from '../../stores.js';
 
 async function keysOf(store: Store, prefix: string, more: MessageInit<RangeRequest> = {}): Promise<readonly string[]> {
-  const range = { key: Buffer.from('app/jobs/'), rangeEnd: Buffer.from('app/k'), unlessUnder: Buffer.from(prefix) };
+  const range = { key: Buffer.from('app/jobs/'), rangeEnd: Buffer.from('app/k'), unlessUnder: [Buffer.from(prefix)] };
   const { keyValues } = await Store.backendOf(store).range({ ...range, ...more }, {});
   return keyValues.map(({ key }) => key.toString());
 }

@@ -17,7 +17,7 @@ for (const kind of STORES) {
     const later = await Promise.all(Array.from({ length: 70 }, () => queue.add(-1, { delayMs: 3_600_000 })));
     const jobs = Array.from({ length: 40 }, (_, job) => ({ job, priority: [0, -2, 0, 10][job % 4] ?? 0 }));
     for (const { job, priority } of jobs) await queue.add(job, { priority });
-    const unlessUnder = Buffer.from('app/q/delays/');
+    const unlessUnder = [Buffer.from('app/q/delays/')];
     const request = { key: Buffer.from('app/q/jobs/'), rangeEnd: Buffer.from('app/q/jobs0'), unlessUnder };
     const { keyValues } = await Store.backendOf(store).range(request, {});
     assert.equal(keyValues.length, jobs.length + (kind.name.includes('etcd') ? later.length : 0));

@@ -32,6 +32,8 @@ function keysReadBy(t: TestContext, store: Store): () => number {
 const BACKLOGS: Readonly<Record<string, (job: number, jobs: number) => { priority?: number; delayMs: number }>> = {
   'mixed jobs': (job) => ({ priority: (job % 3) - 1, delayMs: job % 5 === 0 ? 3_600_000 : 0 }),
   'older delayed jobs': (job, jobs) => ({ delayMs: job < jobs / 2 ? 3_600_000 : 0 }),
+  'older jobs with a negative priority': (job, jobs) => ({ priority: job < jobs - 1 ? -1 - (job % 2) : 0, delayMs: 0 }),
+  'jobs that all have a negative priority': () => ({ priority: -1, delayMs: 0 }),
   'delayed jobs with a higher priority': (job, jobs) =>
     job < jobs - 1 ? { priority: 5, delayMs: 3_600_000 } : { delayMs: 0 },
 };

@@ -96,7 +96,7 @@ export function rangeOperation(request: RangeRequest): RangeOperation {
 
 /** Like rangeOperation(), for a read outside a transaction. */
 export function loneRangeOperation(request: RangeRequest): RangeOperation {
-  return unlessUnder(rangeOperation(request), keyOf(request.unlessUnder));
+  return unlessUnder(rangeOperation(request), request.unlessUnder, keyOf);
 }
 
 /** The value is not copied: the returned operation shares the request's buffer. */
