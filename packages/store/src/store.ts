@@ -228,8 +228,8 @@ export class Store {
   }
 
   /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
-  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
-    return this.#control.rights.refusalOf(author, demand);
+  refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
+    return this.#control.rights.refusalOf(author, demand, ifCostly);
   }
 
   lease(lease: LeaseId): LeaseInfo | undefined {

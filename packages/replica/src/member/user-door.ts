@@ -112,8 +112,10 @@ export class UserDoor implements ServedDoor {
     );
   }
 
-  refusalOf(demand: Demand): AuthErrorCode | undefined {
-    return this.#door.rights().refusalOf(this.#author, demand) ?? (this.#isLoginOver ? 'auth-old' : undefined);
+  refusalOf(demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
+    return (
+      this.#door.rights().refusalOf(this.#author, demand, ifCostly) ?? (this.#isLoginOver ? 'auth-old' : undefined)
+    );
   }
 
   /**
@@ -195,15 +197,16 @@ export class UserDoor implements ServedDoor {
   /**
    * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because this member may not
    * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again.
+   * A large lease without a known verdict is left to the check on apply, because nothing paces the checks here.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: LongWaiter): void {
     const mustCatchUp = this.#caller !== undefined && ADMINISTRATIVE.has(demand.kind);
-    if (!mustCatchUp && this.refusalOf(demand) === undefined) {
+    if (!mustCatchUp && this.refusalOf(demand, 'allowed') === undefined) {
       this.#propose(command, waiter, 1);
       return;
     }
     this.#door.read('linearizable', (result) => {
-      const code = this.refusalOf(demand);
+      const code = this.refusalOf(demand, 'allowed');
       if (!result.ok && (demand.kind !== 'alarm' || failureToCatchUp(result) !== undefined)) waiter.done(result);
       else if (code === undefined) this.#propose(command, waiter, 1);
       else waiter.done({ ok: true, value: refused(code) });

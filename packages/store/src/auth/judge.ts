@@ -2,7 +2,8 @@
  * Authorization. All permission checks are in this file.
  *
  * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
- * members reach the same decision even if a permission was revoked in between.
+ * members reach the same decision even if a permission was revoked in between. Only that second check walks a large lease, because
+ * applying is spread over turns by its work.
  *
  * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
  */
@@ -28,7 +29,7 @@ import {
   type RangeOperation,
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
-import { LeaseVerdicts } from './lease-verdicts.js';
+import { COSTLY_CHARS, LeaseVerdicts } from './lease-verdicts.js';
 import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -73,7 +74,10 @@ export class Judge {
   readonly #clusterVersion: () => number;
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
-  readonly #verdicts = new LeaseVerdicts();
+  readonly #verdicts = new LeaseVerdicts(() => this.#leases.lazyDeletions?.() ?? 0);
+  /** What the current check assumes of a lease once it has used up `#charsLeft`. */
+  #assumption: 'allowed' | 'denied' | undefined;
+  #charsLeft = 0;
 
   constructor(state: AuthState, leases: LeaseKeys, clusterVersion: () => number) {
     this.#state = state;
@@ -81,8 +85,11 @@ export class Judge {
     this.#clusterVersion = clusterVersion;
   }
 
-  /** Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller. */
-  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
+  /**
+   * Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller.
+   * `ifCostly` is the verdict to assume on a lease whose check would take long, for callers that leave the decision to the check on apply.
+   */
+  refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     const state = this.#state;
     // Lease expiry is always allowed, because only cluster members can propose it. An expiry may also already be in flight at the moment
     // when authentication is turned on.
@@ -101,6 +108,8 @@ export class Judge {
     }
     if (author.revision < state.revision) return 'auth-old';
     if (user === undefined) return 'permission-denied';
+    this.#assumption = ifCostly;
+    this.#charsLeft = ifCostly === undefined ? Number.POSITIVE_INFINITY : COSTLY_CHARS;
     return user.roles.includes(ROOT) || this.#mayKeys(this.#rangesOf(user), demand) ? undefined : 'permission-denied';
   }
 
@@ -230,13 +239,14 @@ export class Judge {
   #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
     const [edition, clusterVersion] = [this.#leases.editionOf?.(lease), this.#clusterVersion()];
     const known = edition && this.#verdicts.get(edition, clusterVersion, ranges);
-    // A deletion can only lift a denial.
-    if (known === true || (known === false && this.#leases.hasDeletedKeys?.() !== true)) return known;
+    if (known !== undefined) return known;
     let chars = 0;
     const isCovered = this.#holdsForLease(lease, (range) => {
       chars += range.key.length;
-      return this.#covers(ranges, range);
+      return chars <= this.#charsLeft && this.#covers(ranges, range);
     });
+    this.#charsLeft -= chars;
+    if (this.#charsLeft < 0) return this.#assumption === 'allowed';
     if (edition !== undefined) this.#verdicts.note(edition, clusterVersion, ranges, isCovered, chars);
     return isCovered;
   }

@@ -6,18 +6,24 @@ import type { KeyRanges } from '../keyspace/key-ranges.js';
 import type { LeaseEdition } from '../model/types.js';
 
 /** Characters of checked keys from which a verdict is kept. The quota counts those keys, and the verdicts take far less memory. */
-const COSTLY_CHARS = 16_384;
+export const COSTLY_CHARS = 4_096;
 /** Characters of a lease's keys that pay for one verdict, so that the verdicts of many users stay small beside those keys. */
 const CHARS_PER_VERDICT = 256;
 
 interface Verdicts {
   readonly changes: number;
   readonly clusterVersion: number;
-  readonly byRanges: Map<KeyRanges, boolean>;
+  /** True, or for a denial the number of lazy deletions before it. A later one can lift the denial without changing the edition. */
+  readonly byRanges: Map<KeyRanges, true | number>;
 }
 
 export class LeaseVerdicts {
   readonly #byLease = new WeakMap<LeaseEdition, Verdicts>();
+  readonly #lazyDeletions: () => number;
+
+  constructor(lazyDeletions: () => number) {
+    this.#lazyDeletions = lazyDeletions;
+  }
 
   #valid(edition: LeaseEdition, clusterVersion: number): Verdicts | undefined {
     const known = this.#byLease.get(edition);
@@ -25,13 +31,16 @@ export class LeaseVerdicts {
   }
 
   get(edition: LeaseEdition, clusterVersion: number, ranges: KeyRanges): boolean | undefined {
-    return this.#valid(edition, clusterVersion)?.byRanges.get(ranges);
+    const known = this.#valid(edition, clusterVersion)?.byRanges.get(ranges);
+    if (known === true) return true;
+    return known === this.#lazyDeletions() ? false : undefined;
   }
 
   note(edition: LeaseEdition, clusterVersion: number, ranges: KeyRanges, isCovered: boolean, chars: number): void {
     if (chars < COSTLY_CHARS) return;
-    const byRanges = this.#valid(edition, clusterVersion)?.byRanges ?? new Map<KeyRanges, boolean>();
-    if (byRanges.size >= chars / CHARS_PER_VERDICT) byRanges.clear();
-    this.#byLease.set(edition, { changes: edition.changes, clusterVersion, byRanges: byRanges.set(ranges, isCovered) });
+    const byRanges = this.#valid(edition, clusterVersion)?.byRanges ?? new Map<KeyRanges, true | number>();
+    if (byRanges.size >= chars / CHARS_PER_VERDICT && !byRanges.has(ranges)) return;
+    byRanges.set(ranges, isCovered || this.#lazyDeletions());
+    this.#byLease.set(edition, { changes: edition.changes, clusterVersion, byRanges });
   }
 }

@@ -33,8 +33,8 @@ export class Rights {
   }
 
   /** Returns an error code if the request is denied, or undefined if it is allowed. */
-  refusalOf(author: Author | undefined, demand: Demand): AuthErrorCode | undefined {
-    return this.#judge.refusalOf(author, demand);
+  refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
+    return this.#judge.refusalOf(author, demand, ifCostly);
   }
 
   /** See Judge.readableBy(). */

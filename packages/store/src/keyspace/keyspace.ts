@@ -67,7 +67,7 @@ export class Keyspace {
     ids: () => this.leases.ids(),
     span: (lease) => this.leases.span(lease),
     editionOf: (lease) => this.leases.keysNow(lease),
-    hasDeletedKeys: () => this.leases.expandAt !== undefined,
+    lazyDeletions: () => this.leases.lazyDeletions,
     keysOf: (lease, isSkipped) => {
       const count = (key: Key): void => {
         // The name of a marker is parsed.

@@ -91,6 +91,8 @@ export class Leases {
    * deletion is pending.
    */
   expandAt: ((key: Key) => void) | undefined;
+  /** Number of lazy range deletions so far. Members differ in it. */
+  lazyDeletions = 0;
   /**
    * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for puts with `ttlMs`.
    * After the command, Keyspace.endLeft() ends each listed lease that is empty.

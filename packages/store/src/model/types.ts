@@ -432,8 +432,8 @@ export interface LeaseKeys {
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
   editionOf?(lease: LeaseId): LeaseEdition;
-  /** Whether a pending deletion has yet to detach its keys, which no edition shows. */
-  hasDeletedKeys?(): boolean;
+  /** Number of lazy range deletions so far. They detach their keys later, so no edition shows them at once. */
+  lazyDeletions?(): number;
 }
 
 /** A lease has the same keys while this object and its number of changes are the same. */

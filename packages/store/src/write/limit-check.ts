@@ -25,12 +25,15 @@ interface Limited {
   readonly timeMs: number;
   lease(lease: LeaseId): LeaseInfo | undefined;
   alarms(): readonly Alarm[];
-  refusalOf(author: Command['author'], operation: Command['operation']): string | undefined;
+  refusalOf(author: Command['author'], operation: Command['operation'], ifCostly: 'denied'): string | undefined;
 }
 
 /** Returns the response that a command would get at `timeMs` if it only checks rate limits, and all of them are reached. Changes nothing. */
 export function limitReached(store: Limited, { operation, author }: Command, timeMs: number): Response | undefined {
-  if (store.refusalOf(author, operation) !== undefined || store.alarms().some(({ alarm }) => alarm === 'corrupt'))
+  if (
+    store.refusalOf(author, operation, 'denied') !== undefined ||
+    store.alarms().some(({ alarm }) => alarm === 'corrupt')
+  )
     return undefined;
   const { keyspace, revision } = store;
   const nowMs = Math.max(timeMs, store.timeMs);

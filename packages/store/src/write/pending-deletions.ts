@@ -32,6 +32,7 @@ export class PendingDeletions {
         if (scattered.length > SCATTERED_DELETIONS_MAX) scattered.shift()?.expand(Number.POSITIVE_INFINITY);
       } else {
         this.#ranges.push(deletion);
+        leases.lazyDeletions++;
         // The deleted keys may still be attached to leases. A tree lookup detaches a deleted key as a side effect, so give `leases` a
         // callback for looking up its keys.
         leases.expandAt = (key) => tree.find(key);

@@ -23,7 +23,9 @@ export interface EtcdOwner {
    * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
    * Default: everything is allowed.
    */
-  readonly refusalOf?: ((demand: Demand, call?: CallContext) => RpcFailure | undefined) | undefined;
+  readonly refusalOf?:
+    | ((demand: Demand, call?: CallContext, ifCostly?: 'denied') => RpcFailure | undefined)
+    | undefined;
   /**
    * Returns the error that ends an open stream or watch whose caller has lost the permission. The check uses the current users and roles,
    * which may have changed since the caller logged in.

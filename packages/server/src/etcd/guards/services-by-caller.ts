@@ -73,7 +73,8 @@ export class ServicesByCaller {
         sortedLists,
         door,
         cluster: clusterThrough(owner.cluster, door),
-        refusalOf: (demand, call) => (call && this.#credentialsFailure(call)) ?? refusalOf(door, demand),
+        refusalOf: (demand, call, ifCostly) =>
+          (call && this.#credentialsFailure(call)) ?? refusalOf(door, demand, ifCostly),
         lossOf: (demand) => lossOf(door, demand),
         isYielding: () => callers.isYielding(),
       });
@@ -235,8 +236,8 @@ export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | u
   return call.metadata('token') ?? call.metadata('authorization');
 }
 
-function refusalOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
-  const code = door.refusalOf(demand);
+function refusalOf(door: UserDoor, demand: Demand, ifCostly?: 'denied'): RpcFailure | undefined {
+  const code = door.refusalOf(demand, ifCostly);
   return code && storeFailure(code);
 }
 

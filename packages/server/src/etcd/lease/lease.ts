@@ -93,9 +93,9 @@ export class LeaseService {
   /** Lease deadlines are replicated, so any up-to-date member can answer this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
     this.#owner.door.read('linearizable', (result) => {
-      if (!result.ok) reply.fail(memberFailure(result));
-      else if (request.keys) inTurn(reply, () => reply.ok(this.#timeLeft(request)));
-      else reply.ok(this.#timeLeft(request));
+      const answer = (): void => (result.ok ? reply.ok(this.#timeLeft(request)) : reply.fail(memberFailure(result)));
+      if (request.keys) inTurn(reply, answer);
+      else answer();
     });
   }
 
@@ -123,7 +123,7 @@ export class LeaseService {
     const { door, headers } = this.#owner;
     door.read('linearizable', (result) => {
       if (!result.ok) {
-        reply.fail(memberFailure(result));
+        inTurn(reply, () => reply.fail(memberFailure(result)));
         return;
       }
       inTurn(reply, () => {
@@ -137,7 +137,10 @@ export class LeaseService {
   }
 }
 
-/** Builds a list once there is room for its response, and not in a turn that other lists have used up. */
+/**
+ * Builds a list once there is room for its response, and not in a turn that other lists have used up. A failure waits too, because the
+ * check of permissions before any response may visit all keys of the leases.
+ */
 function inTurn(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
   reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => inTurn(reply, list)) : turns.run(list)));
 }

@@ -1,0 +1,60 @@
+/** The cost of permission checks on large leases, and the verdicts that spare them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { apply, platform, put } from '@quorate/testkit/common/store';
+import { Judge } from '../../src/auth/judge.js';
+import { type AuthState, type Demand, NO_AUTH, Store } from '../../src/index.js';
+
+const MARKERS = 3_000;
+const RENEW: Demand = { kind: 'lease-renew', lease: 7n, timeMs: 0 };
+const STATE: AuthState = {
+  ...NO_AUTH,
+  isEnabled: true,
+  users: new Map([['anna', { name: 'anna', passwordHash: '', passwordRevision: 1, roles: ['own'] }]]),
+  roles: new Map([['own', { name: 'own', permissions: [{ type: 'readwrite', key: 'a/', rangeEnd: 'a0' }] }]]),
+};
+
+/** Lease 7 has many markers of anna's. `check` returns her verdict, and roughly how many of the keys it has visited. */
+function setUp() {
+  const store = new Store(platform);
+  const { keyspace } = store;
+  const attach = (key: string): unknown => apply(store, { ...put(key, ''), lease: 7n });
+  apply(store, { kind: 'lease-grant', lease: 7n, ttlSeconds: 60, timeMs: 0 });
+  for (let at = 0; at < MARKERS; at++) attach(`quorate/once/a/b#${at}`);
+  const judge = new Judge(STATE, keyspace.judgedLeases, () => 7);
+  const check = (demand: Demand, ifCostly?: 'allowed' | 'denied'): string => {
+    const before = keyspace.workBytes;
+    const code = judge.refusalOf({ user: 'anna', revision: STATE.revision }, demand, ifCostly);
+    const work = keyspace.workBytes - before;
+    return `${code ?? 'allowed'} after ${work === 0 ? 'none' : work < 10_000 ? 'few' : 'all'}`;
+  };
+  const deleteLazily = (key: string, rangeEnd: string): void => {
+    for (let at = 0; at < 5_000; at++) apply(store, put(`${key}${at}`, ''));
+    apply(store, { kind: 'delete', key, rangeEnd, returnPrevious: false });
+    assert.notEqual(keyspace.leases.expandAt, undefined);
+  };
+  return { attach, check, deleteLazily };
+}
+
+test('a check on arrival leaves a large lease to the check on apply, and then uses its verdict', () => {
+  const { attach, check } = setUp();
+  assert.equal(check(RENEW, 'denied'), 'permission-denied after few');
+  assert.equal(check(RENEW), 'allowed after all');
+  assert.equal(check(RENEW, 'denied'), 'allowed after none');
+  attach('z');
+  const demands: Demand[] = [RENEW, { kind: 'lease-revoke', lease: 7n }];
+  for (const demand of demands) assert.equal(check(demand, 'allowed'), 'allowed after few');
+  assert.match(check({ ...put('b', ''), lease: 7n }, 'allowed'), /^permission-denied/);
+  assert.equal(check(RENEW), 'permission-denied after all');
+  assert.equal(check(RENEW, 'allowed'), 'permission-denied after none');
+});
+
+test('a denial is kept while a deletion is pending, and the next deletion can lift it', () => {
+  const { attach, check, deleteLazily } = setUp();
+  attach('z');
+  deleteLazily('b', 'c');
+  assert.equal(check(RENEW), 'permission-denied after all');
+  assert.equal(check(RENEW), 'permission-denied after none');
+  deleteLazily('y', 'zz');
+  assert.equal(check(RENEW), 'allowed after all');
+});
