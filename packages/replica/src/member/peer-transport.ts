@@ -1,5 +1,6 @@
 /** The connections between members: plain or over TLS, with or without a join token. */
 import { JoinToken } from '../adapters/tcp/join-token.js';
+import { PeerSchemes } from '../adapters/tcp/peer-schemes.js';
 import { plainTransport, type Transport } from '../adapters/tcp/sockets.js';
 import type { TlsCredentials } from '../adapters/tls/credentials.js';
 import type { Tracer } from '../seams/index.js';
@@ -16,7 +17,14 @@ export interface PeerTransport {
 export async function peerTransport(settings: MemberSettings, trace: Tracer): Promise<PeerTransport> {
   const { tls: options } = settings;
   const token = joinTokenOf(settings, trace);
-  if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
+  const schemes = schemesOf(settings);
+  if (options === undefined) {
+    const dial: Transport['dial'] = (address) => {
+      if (schemes?.at(address) !== 'https') return plainTransport.dial(address);
+      throw new Error(`the peer URL is https://${address}, so this member needs --peer-cert-file and --peer-key-file`);
+    };
+    return { transport: { ...plainTransport, dial, token, schemes }, close: () => {} };
+  }
   // Imported lazily, because loading node:tls takes several milliseconds.
   const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
     import('../adapters/tls/peer-sockets.js'),
@@ -42,6 +50,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
       failed: (address, reason) => trace.event('tls-failed', { address, reason }),
     },
     token,
+    schemes,
   );
   const close = (): void => {
     stopListening();
@@ -50,6 +59,12 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
     credentials.close();
   };
   return { transport, close };
+}
+
+function schemesOf({ peer, cluster, tls }: MemberSettings): PeerSchemes | undefined {
+  if (peer?.followsSchemes !== true) return undefined;
+  // An http URL that was left in the initial list must not weaken a member that has moved to TLS.
+  return new PeerSchemes(tls !== undefined && tls.plain !== 'allowed' ? [] : (cluster?.members ?? []));
 }
 
 function joinTokenOf({ peer, clusterVersionMax: versionMax }: MemberSettings, trace: Tracer): JoinToken | undefined {

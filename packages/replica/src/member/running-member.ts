@@ -289,6 +289,8 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
   const { clusterId, memberId, peerAddress, trace, directoryOfGivenId, clusterVersionMax: highest } = options;
   const { host: listenHost, port: listenPort } = parseAddress(listen);
   const directory = (): Driver['replica']['state']['directory'] => driver().replica.state.directory;
+  const { schemes } = options.transport;
+  if (schemes !== undefined) schemes.present = () => directory().list();
   return new TcpNetwork({
     listenHost,
     listenPort,

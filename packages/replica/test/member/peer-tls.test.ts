@@ -1,7 +1,8 @@
 /** Tests TLS between members: which peers are accepted, and replacing certificates, CAs and revocation lists at runtime. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import { mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { connect, createConnection } from 'node:net';
+import { type AddressInfo, connect, createConnection, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -9,6 +10,8 @@ import { type ConnectionOptions, connect as connectSecurely } from 'node:tls';
 import { STEADY_ELECTION_MS, TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open, type TlsOptions } from '../../src/index.js';
+import type { MemberSettings } from '../../src/member/arguments/options.js';
+import { peerTransport } from '../../src/member/peer-transport.js';
 import { TlsCredentials } from '../../src/tls.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-peer-tls-'));
@@ -222,6 +225,66 @@ test('a member that listens with and without TLS takes plain connections only at
     await new Promise((resolve) => socket.end('x'.repeat(100)).resume().on('close', resolve));
     await waitUntil(() => refusals() === count);
   }
+});
+
+test('members that follow the schemes of their URLs move to https one at a time', async (t) => {
+  const ca = new TestCa(t);
+  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const listed = addresses.map((address, n) => ({ name: `m${n}`, peerUrls: [`http://${address}`] }));
+  const members = await Promise.all(
+    addresses.map((listen, n) =>
+      start({
+        name: `m${n}`,
+        peer: { listen, followsSchemes: true },
+        cluster: { token: 't', members: listed, state: 'new' },
+        tls: { ...files(ca, `m${n}`), caFile: ca.caFile, plain: 'allowed' },
+      }),
+    ),
+  );
+  for (const [n, { member, options }] of members.entries()) {
+    await writeAndRead(members, `before ${n}`);
+    const id = member.cluster.status().members.find(({ peerAddress }) => peerAddress === addresses[n])?.id ?? 0;
+    await member.cluster.update(id, [`https://${addresses[n]}`]);
+    await writeAndRead(members, `updated ${n}`);
+    await member.close({ timeoutMs: 500 });
+    members[n] = await start({ ...options, tls: { ...(options.tls as TlsOptions), plain: 'refused' } });
+  }
+  await writeAndRead(members, 'moved');
+});
+
+test('an https URL is never dialled in plain TCP, and an http URL is', async (t) => {
+  const ca = new TestCa(t);
+  const firstBytes: number[] = [];
+  const server = createServer((socket) =>
+    socket
+      .on('error', () => {})
+      .once('data', (data: Buffer) => socket.end('no TLS here', () => firstBytes.push(data[0] ?? 0))),
+  );
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const dialled = async (scheme: string, plain: TlsOptions['plain']): Promise<string> => {
+    const tls = plain && { ...files(ca, 'a'), caFile: ca.caFile, plain };
+    const settings = { peer: { listen: address, followsSchemes: true }, tls } as unknown as MemberSettings;
+    const { transport, close } = await peerTransport(settings, { event: () => {} });
+    t.after(close);
+    if (transport.schemes) transport.schemes.present = () => [{ peerUrls: [`${scheme}://${address}`] }];
+    for (const count of [1, 2]) {
+      const socket = transport.dial(address).on('error', () => {});
+      socket.write('x');
+      await new Promise((resolve) => socket.resume().on('close', resolve));
+      await waitUntil(() => firstBytes.length === count);
+    }
+    return firstBytes
+      .splice(0)
+      .map((byte) => (byte === 0x16 ? 'tls' : 'plain'))
+      .join(' ');
+  };
+  assert.equal(await dialled('https', 'allowed'), 'tls tls');
+  assert.equal(await dialled('https', 'refused'), 'tls tls');
+  assert.equal(await dialled('http', 'allowed'), 'plain plain');
+  assert.equal(await dialled('http', 'refused'), 'tls plain');
+  await assert.rejects(dialled('https', undefined), /needs --peer-cert-file/);
 });
 
 test('a half-written pair leaves the old one in use, and a revoked certificate is refused', async (t) => {

@@ -350,7 +350,7 @@ async function openMember(
       listen: raftAddress,
       advertise: raftAdvertiseAddress ?? raftAddress,
       ...(token !== undefined && { token, tokenProof: config.joinTokenProof }),
-      ...(etcdOptions && { alsoListen: etcdOptions.peerAddresses }),
+      ...(etcdOptions && { alsoListen: etcdOptions.peerAddresses, followsSchemes: true }),
     },
     clientAddress,
     found,

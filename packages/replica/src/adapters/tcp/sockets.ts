@@ -2,6 +2,7 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';
+import type { PeerSchemes } from './peer-schemes.js';
 
 export interface HostPort {
   readonly host: string;
@@ -18,6 +19,8 @@ export interface Transport {
   readonly isSecure: boolean;
   /** The secret that members prove to each other in their handshakes. */
   readonly token?: JoinToken | undefined;
+  /** Set if the scheme of a peer's URL decides how it is dialled. */
+  readonly schemes?: PeerSchemes | undefined;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;
 }

@@ -2,7 +2,8 @@
  * Connections between members over TLS. Each side presents its certificate and checks that of the other.
  *
  * While a cluster migrates to TLS (`plain: 'allowed'`), members also accept plain connections, and fall back to plain TCP after a failed
- * handshake.
+ * handshake. With `schemes`, the peer's URL decides instead: https never gets plain TCP, and http does. A member that refuses plain
+ * connections still tries TLS first at an http URL, because the peer may have moved without an update of its URL.
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
@@ -10,6 +11,7 @@ import { RareReports } from '../system/rare-reports.js';
 import { forget, later } from '../system/timers.js';
 import type { JoinToken } from '../tcp/join-token.js';
 import { TCP_LIMITS } from '../tcp/limits.js';
+import type { PeerSchemes } from '../tcp/peer-schemes.js';
 import { dialSocket, parseAddress, resetIfOwn, socketServer, type Transport } from '../tcp/sockets.js';
 import { TlsAcceptor } from './acceptor.js';
 import type { TlsCredentials } from './credentials.js';
@@ -35,6 +37,7 @@ class Refusal extends Error {}
 export class TlsTransport implements Transport {
   readonly isSecure = true;
   readonly token: JoinToken | undefined;
+  readonly schemes: PeerSchemes | undefined;
   readonly #credentials: TlsCredentials;
   readonly #events: TlsTransportEvents;
   readonly #acceptors: TlsAcceptor[] = [];
@@ -48,7 +51,8 @@ export class TlsTransport implements Transport {
   readonly #dialled: RevocableConnections;
   readonly #reports = new RareReports(() => performance.now());
 
-  constructor(credentials: TlsCredentials, events: TlsTransportEvents, token?: JoinToken) {
+  constructor(credentials: TlsCredentials, events: TlsTransportEvents, token?: JoinToken, schemes?: PeerSchemes) {
+    this.schemes = schemes;
     this.token = token;
     this.#credentials = credentials;
     this.#events = events;
@@ -57,7 +61,10 @@ export class TlsTransport implements Transport {
 
   dial(address: string): Socket {
     const { options, dialling } = this.#credentials;
-    if (this.#plain.has(address)) {
+    const scheme = this.schemes?.at(address);
+    if (scheme === 'http' && options.plain === 'allowed') return dialSocket(address);
+    const mayFallBack = scheme === undefined ? options.plain === 'allowed' : scheme === 'http';
+    if (mayFallBack && this.#plain.has(address)) {
       const socket = dialSocket(address);
       socket.once('close', () => this.#plain.delete(address));
       return socket;
@@ -85,7 +92,7 @@ export class TlsTransport implements Transport {
     socket.once('error', (error) => {
       const isRefused = error instanceof Refusal;
       if (!isConnected || (socket.authorized && !isRefused)) return;
-      if (options.plain === 'allowed' && !isRefused) this.#plain.add(address);
+      if (mayFallBack && !isRefused) this.#plain.add(address);
       // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
       const reason = tlsReason(error);
       if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
@@ -127,7 +134,8 @@ export class TlsTransport implements Transport {
 function hasReached({ localAddress = '', localPort }: Socket, address: string): boolean {
   const { host, port } = parseAddress(address);
   const local = localAddress.replace(/^::ffff:/, '');
-  const hosts = ['0.0.0.0', '::', local, ...(local === '::1' || local.startsWith('127.') ? ['localhost'] : [])];
+  const isLocalhost = local === '::1' || local === '127.0.0.1';
+  const hosts = ['::', local, ...(isIP(local) === 4 ? ['0.0.0.0'] : []), ...(isLocalhost ? ['localhost'] : [])];
   return port === localPort && hosts.includes(host);
 }
 

@@ -27,6 +27,8 @@ export interface PeerOptions {
   readonly advertise?: string;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly string[];
+  /** Whether the scheme of a peer's URL decides if it is dialled with TLS, as in etcd. @internal */
+  readonly followsSchemes?: boolean;
   /** Secret of all members, at least 16 characters. Members without certificates prove it to each other on every connection. */
   readonly token?: string;
   /** Whether other members must prove `token`. Use `optional` while a running cluster gets a new token. Default: `required`. */
@@ -308,6 +310,7 @@ const PEER: Shape<PeerOptions> = {
   listen: address(0),
   advertise: checks.optional(address(1)),
   alsoListen: checks.optional(checks.listOf(address(1), 'a list of host:port')),
+  followsSchemes: checks.optional(checks.flag),
   token: checks.optional(peerToken),
   tokenProof: checks.optional(checks.oneOf('required', 'optional')),
 };
