@@ -65,9 +65,9 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
     mkdirSync(path.join(checkout, '.tools/bin'), { recursive: true });
     writeFileSync(path.join(checkout, '.tools/bin/hadolint'), '', { mode: 0o755 });
     const program = `import { skipWithout } from './${MODULE}';
-      for (const name of ['hadolint', 'etcd', 'helm', 'deno']) console.log(String(skipWithout(name)));`;
+      for (const name of ['hadolint', 'etcd', 'helm', 'mvn']) console.log(String(skipWithout(name)));`;
     const command = [process.execPath, '--input-type=module', '--eval', program];
-    const others = 'helm is not installed, and neither is its installer micromamba\ndeno is not installed\n';
+    const others = 'helm is not installed, and neither is its installer micromamba\nmvn is not installed\n';
     assert.deepEqual(run(command), [0, `false\netcd is not installed: run ${INSTALLER}\n${others}`]);
     assert.deepEqual(run(command, 'true'), [0, `false\nfalse\n${others}`]);
   });

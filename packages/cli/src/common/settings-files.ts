@@ -4,7 +4,6 @@
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { getSystemErrorMap } from 'node:util';
 import { decodeSettings } from '@quorate/server/config/text-file';
 
 /** Stops the read of a device or a pipe that never ends. */
@@ -70,9 +69,9 @@ export class SettingsFiles {
 
 /** Returns an error without the system's own message, which holds the path. Returns undefined if there is simply no such file. */
 function problemOf(error: NodeJS.ErrnoException, path: string): Error | undefined {
-  const { code, errno = 0 } = error;
+  const { code, message } = error;
   if (code === undefined) return error;
-  if (code !== 'ENOENT') return new Error(getSystemErrorMap().get(errno)?.join(': ') ?? code);
+  if (code !== 'ENOENT') return new Error(/^E[A-Z]+: [^,]+/.exec(message)?.[0] ?? code);
   return lstatSync(path, { throwIfNoEntry: false }) && new Error('it is a link to a missing file');
 }
 

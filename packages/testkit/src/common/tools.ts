@@ -13,7 +13,9 @@ export const TOOLS: string = fileURLToPath(new URL('../../../../../.tools', impo
 /** The program that the installer needs for each tool. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   actionlint: 'micromamba',
+  bun: 'micromamba',
   chromium: 'apt-get',
+  deno: 'micromamba',
   'docker-compose': 'micromamba',
   etcd: 'apt-get',
   etcdctl: 'apt-get',
