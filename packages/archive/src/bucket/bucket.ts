@@ -23,5 +23,5 @@ export interface Bucket {
   /** Succeeds also if the file does not exist. */
   delete(name: string, signal?: AbortSignal): Promise<void>;
   /** See DirectoryBucket. Only a directory needs this, because a mount can put another one at its URL. */
-  claim?(next: number, signal?: AbortSignal): Promise<number | undefined>;
+  claim?(signal?: AbortSignal): Promise<number | undefined>;
 }

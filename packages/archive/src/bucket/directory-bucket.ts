@@ -1,5 +1,6 @@
 /** A bucket in a directory. A file appears whole or not at all, is durable when put() resolves, and is never replaced. */
 import { randomUUID } from 'node:crypto';
+import type { Stats } from 'node:fs';
 import { lchown, link, lstat, mkdir, open, readdir, readFile, rename, rm, rmdir, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
 import { BucketError, type BucketErrorKind } from '../common/errors.js';
@@ -11,7 +12,7 @@ import { sortedNames } from './sorted-names.js';
 const INCOMING = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
 const SIGNS_OF_USE = [INCOMING, 'timelines'];
-/** The file with the directory's generation, which tells it from the directories that had its path before. */
+/** Holds a folder whose name is a number. It tells the directory from its older copies, and from others that have had its path. */
 const GENERATION = '.generation';
 /** A temporary file of this age is left from a crash. */
 const ABANDONED_MS = 86_400_000;
@@ -36,6 +37,10 @@ async function unless<Result>(codes: readonly string[], operation: Promise<Resul
 
 function ifExists<Result>(operation: Promise<Result>): Promise<Result | undefined> {
   return unless(['ENOENT'], operation);
+}
+
+function identityOf({ dev, ino }: Stats): string {
+  return `${dev}:${ino}`;
 }
 
 /** Gives a new file or folder to the owner of `folder`. Otherwise a command that root runs would leave files that the members cannot use. */
@@ -91,6 +96,8 @@ export class DirectoryBucket implements Bucket {
   #mustExist: boolean;
   /** The device and inode of the directory when it was last seen in use, and the generation that was expected then. */
   #identity: string | undefined;
+  /** The device and inode of the directory whose generation this bucket has raised. */
+  #claimed: string | undefined;
   #isSwept = false;
 
   /** Unless `mustExist` is set, a missing directory counts as empty, and the first put creates it. */
@@ -102,14 +109,22 @@ export class DirectoryBucket implements Bucket {
     this.#lastGeneration = lastGeneration;
   }
 
-  /** Returns the directory's generation. A directory that has none gets `next`. */
-  async claim(next: number, signal?: AbortSignal): Promise<number> {
-    const found = await this.#run(`reading ${GENERATION}`, signal, async () => {
+  /** Raises the generation, unless this bucket has done that in the same directory. Returns the generation. */
+  claim(signal?: AbortSignal): Promise<number> {
+    return this.#run(`writing ${GENERATION}`, signal, async () => {
       await this.#checkRoot();
-      return this.#checkGeneration();
+      const folder = join(this.#root, GENERATION);
+      const [numbers, last] = [await this.#generations(), this.#lastGeneration() ?? 0];
+      const found = Math.max(0, ...numbers);
+      if (found >= Math.max(1, last) && this.#claimed === identityOf(await stat(this.#root))) return found;
+      const raised = Math.max(found, last) + 1;
+      await this.#refuseLinks(join(folder, String(raised)));
+      await makeDirectory(join(folder, String(raised)));
+      this.#claimed = identityOf(await stat(this.#root));
+      // An operator's folder may belong to another user, and does no harm.
+      for (const number of numbers) await rmdir(join(folder, String(number))).catch(() => {});
+      return raised;
     });
-    if (found === undefined) await this.put(GENERATION, Buffer.from(`${next}\n`), signal);
-    return found ?? next;
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
@@ -203,7 +218,7 @@ export class DirectoryBucket implements Bucket {
   }
 
   /**
-   * A directory that has vanished is not created again, and an unused one in its place is not written to. Its disk is probably not mounted,
+   * A directory that has vanished is not created again, and an unused or older one in its place is not written to. Its disk is probably not mounted,
    * and the new files would be hidden once it is.
    */
   async #checkRoot(): Promise<void> {
@@ -216,29 +231,22 @@ export class DirectoryBucket implements Bucket {
       throw new BucketError('no-bucket', `the directory ${root} does not exist: mount its disk, or create it`);
     }
     this.#mustExist = true;
-    const identity = `${found.dev}:${found.ino}:${last}`;
+    const identity = `${identityOf(found)}:${last}`;
     if (identity === this.#identity) return;
     // A disk that is mounted again may have another device number.
     const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(root, name)))));
-    if (signs.some((sign) => sign !== undefined)) {
-      if (last !== undefined) await this.#checkGeneration();
-      this.#identity = identity;
-    } else if (this.#identity !== undefined || last !== undefined) {
-      throw this.#replaced(`create the folder ${INCOMING} in it to begin anew`);
+    const isUsed = signs.some((sign) => sign !== undefined);
+    const isCurrent = last === undefined || last === 0 ? isUsed : Math.max(...(await this.#generations())) >= last;
+    if (isCurrent) this.#identity = identity;
+    else if (this.#identity !== undefined || last !== undefined) {
+      const advice = `mount its disk, or create the folder ${last ? `${GENERATION}/${last}` : INCOMING} in it to go on there`;
+      throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
     }
   }
 
-  /** A mount point that was once written to has an earlier generation than the disk that the operator has accepted since. */
-  async #checkGeneration(): Promise<number | undefined> {
-    const text = await ifExists(readFile(join(this.#root, GENERATION), 'utf8'));
-    if (text === undefined) return undefined;
-    if (/^\d{1,15}\s*$/.test(text) && Number(text) >= (this.#lastGeneration() ?? 0)) return Number(text);
-    throw this.#replaced(`delete the file ${GENERATION} in it to go on there`);
-  }
-
-  #replaced(remedy: string): BucketError {
-    const problem = `the directory ${this.#root} is no longer the one with the backup`;
-    return new BucketError('no-bucket', `${problem}: mount its disk, or ${remedy}`);
+  async #generations(): Promise<number[]> {
+    const names = await ifExists(readdir(join(this.#root, GENERATION)));
+    return (names ?? []).filter((name) => /^\d{1,15}$/.test(name)).map(Number);
   }
 
   /** The members' user owns the directory, and must not be able to lead root's writes and deletions out of it. */

@@ -132,8 +132,8 @@ export class RetryingBucket implements Bucket {
     return this.#repeat((each) => this.#bucket.delete(name, each), this.#timesOfSending(0), signal);
   }
 
-  claim(next: number, signal?: AbortSignal): Promise<number | undefined> {
-    const send: Send<number | undefined> = async (each) => this.#bucket.claim?.(next, each);
+  claim(signal?: AbortSignal): Promise<number | undefined> {
+    const send: Send<number | undefined> = async (each) => this.#bucket.claim?.(each);
     return this.#repeat(send, this.#timesOfReading(0), signal);
   }
 

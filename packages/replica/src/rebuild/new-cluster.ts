@@ -53,7 +53,8 @@ export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promi
  * has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
  */
 export function branchingDirectory({ state, timeline, replaced }: Rebuilt): Directory {
-  return Directory.of([], { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 });
+  const branch = { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 };
+  return Directory.of([], branch, state.directory.places);
 }
 
 function applyAsSystem(store: Store, operation: Command['operation']): void {

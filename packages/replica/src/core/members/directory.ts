@@ -22,7 +22,7 @@ import { type CheckRecord, withinConfig } from './check-record.js';
 import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
-import { type Branch, isPlace, isTimeline, type Place, type Timeline } from './timeline.js';
+import { type Branch, isTimeline, PLACE, type Place, type Timeline, withPlace } from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -98,7 +98,7 @@ export const PUBLICATION: Shape<Publication> = {
   instance: [isText],
   firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
   timeline: [isTimeline],
-  place: [isPlace],
+  place: [(value) => hasShape(value, PLACE)],
 };
 
 const RECORDED: Shape<RecordedMember> = {
@@ -129,7 +129,8 @@ interface DirectoryRecord {
   readonly timeline?: Timeline | undefined;
   /** Present only while there is no timeline. */
   readonly branch?: Branch | undefined;
-  readonly place?: Place | undefined;
+  /** Omitted when empty. */
+  readonly places?: readonly Place[] | undefined;
   /** Present only in a snapshot that a member has taken or sent. It describes that member, and is not replicated. */
   readonly origin?: OriginStamp | undefined;
 }
@@ -186,7 +187,7 @@ export class Directory {
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
-  #place: Place | undefined;
+  #places: readonly Place[] = [];
   #stamp: unknown;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
@@ -264,8 +265,8 @@ export class Directory {
     return this.#timeline;
   }
 
-  get place(): Place | undefined {
-    return this.#place;
+  get places(): readonly Place[] {
+    return this.#places;
   }
 
   /**
@@ -335,7 +336,7 @@ export class Directory {
       return;
     }
     if (publication.place !== undefined) {
-      this.#place = publication.place;
+      this.#places = withPlace(this.#places, publication.place);
       this.#changed();
       return;
     }
@@ -394,7 +395,7 @@ export class Directory {
       ...(this.#firstVoters.length > 0 ? { firstVoters: this.#firstVoters } : {}),
       timeline: this.#timeline,
       branch: this.#branch,
-      place: this.#place,
+      places: this.#places.length > 0 ? this.#places : undefined,
       origin,
     };
     return new TextEncoder().encode(JSON.stringify(record));
@@ -404,9 +405,14 @@ export class Directory {
     return Directory.#of(JSON.parse(new TextDecoder().decode(bytes)) as DirectoryRecord);
   }
 
-  /** The directory of a new cluster with these members. A restored cluster has the `branch` of its backup. */
-  static of(members: readonly RecordedMember[], branch?: Branch): Directory {
-    return Directory.#of({ members, removed: [], branch });
+  /** The directory of a cluster with these members that is restored from this one's state at `index`. */
+  restored(members: readonly RecordedMember[], index: number): Directory {
+    return Directory.of(members, this.branchAt(index), this.#places);
+  }
+
+  /** The directory of a new cluster with these members. A restored cluster has the `branch` and the `places` of its backup. */
+  static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly Place[]): Directory {
+    return Directory.#of({ members, removed: [], branch, places });
   }
 
   static #of(record: DirectoryRecord): Directory {
@@ -420,7 +426,7 @@ export class Directory {
     directory.#firstVoters = record.firstVoters ?? [];
     directory.#timeline = record.timeline;
     directory.#branch = record.branch;
-    directory.#place = record.place;
+    directory.#places = record.places ?? [];
     directory.#stamp = record.origin;
     return directory;
   }

@@ -24,14 +24,21 @@ export interface Timeline {
   readonly parent?: Branch | undefined;
 }
 
-/** The directory to which the cluster has last uploaded. A new member learns from it that a bare mount point is no new place. */
+/** A directory to which the cluster has uploaded. A new member learns from it that a bare mount point is no new place. */
 export interface Place {
   readonly url: string;
-  /** Grows whenever the cluster begins to use another directory, at this URL or another. */
+  /** The number that a leader has last left in the directory. */
   readonly generation: number;
 }
 
-export const isPlace: Check = (value) => hasShape<Place>(value, { url: isText, generation: isInteger });
+const PLACES_MAX = 8;
+
+/** Returns the places, oldest first, after an upload to `place`. */
+export function withPlace(places: readonly Place[], place: Place): readonly Place[] {
+  return [...places.filter(({ url }) => url !== place.url), place].slice(-PLACES_MAX);
+}
+
+export const PLACE: Shape<Place> = { url: isText, generation: isInteger };
 
 const isId: Check = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
 const BRANCH: Shape<Branch> = { id: isId, index: isInteger };

@@ -10,7 +10,7 @@
 import { EMPTY_CONFIG, type SnapshotMetadata } from '@quorate/raft';
 import type { Platform } from '../../seams/index.js';
 import type { WalBatch } from '../../wal/wal.js';
-import { Directory, type RecordedMember } from '../members/directory.js';
+import type { RecordedMember } from '../members/directory.js';
 import { StateMachine } from './state-machine.js';
 
 const RESTORED_INDEX = 1;
@@ -27,7 +27,7 @@ export function restoredState(
   raiseRevisionBy: number,
 ): StateMachine {
   if (raiseRevisionBy > 0) saved.store.raiseRevision(raiseRevisionBy);
-  const directory = Directory.of(members, saved.directory.branchAt(saved.appliedIndex));
+  const directory = saved.directory.restored(members, saved.appliedIndex);
   return new StateMachine(platform, saved.store, directory, restoredPosition(members));
 }
 

@@ -13,7 +13,6 @@ import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
-import { Directory } from '../../core/members/directory.js';
 import { restoredInstance } from '../../core/members/directory-marks.js';
 import { restoredPosition } from '../../core/state/restore.js';
 import { FrozenState, type StateMachine } from '../../core/state/state-machine.js';
@@ -132,7 +131,7 @@ export async function restoreState(
   const plan = planRestore({ ...options, source: [] });
   const output = new Output();
   const target = new Target(plan, () => ({ ids, metadata: position }));
-  const members = Directory.of(plan.members, directory.branchAt(position.index));
+  const members = directory.restored(plan.members, position.index);
   const state = new FrozenState(position, members.encode(), store.freeze());
   const chunks = state.chunks();
   const buffer = new Uint8Array(SNAPSHOT_SLICE_BYTES);
@@ -187,7 +186,7 @@ class RestoredCopy extends StateCopy {
     if (bumpRevision > bumpMax) {
       throw refused(`bumpRevision is ${bumpRevision}; allowed after revision ${revision}: at most ${bumpMax}`);
     }
-    this.#output.add(encodeHead(Directory.of(this.#plan.members, this.#saved().branch).encode()));
+    this.#output.add(encodeHead(this.#saved().restored(this.#plan.members).encode()));
     super.header(header, ...rest);
   }
 }

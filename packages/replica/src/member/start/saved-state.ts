@@ -5,7 +5,7 @@
 import { createHash } from 'node:crypto';
 import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../../adapters/system/platform.js';
-import type { Branch } from '../../core/members/timeline.js';
+import type { Directory, RecordedMember } from '../../core/members/directory.js';
 import { StateStream } from '../../core/state/state-stream.js';
 import type { EtcdBackup } from '../../etcd/etcd-backup.js';
 import { DIGEST_BYTES, SECTOR_BYTES } from '../../etcd/seal.js';
@@ -32,9 +32,9 @@ export class SavedStateReader {
     return this.#unframer.header;
   }
 
-  /** The branch of a cluster that is restored from this backup. It is known once the sink has received data. */
-  get branch(): Branch | undefined {
-    return this.#stream.finish().branchAt(this.header?.metadata.index ?? 0);
+  /** The member directory of a cluster that is restored from this backup. It is known once the sink has received data. */
+  restored(members: readonly RecordedMember[]): Directory {
+    return this.#stream.finish().restored(members, this.header?.metadata.index ?? 0);
   }
 
   push(chunk: Uint8Array): void {
@@ -78,8 +78,8 @@ export class ConvertedStateReader {
     this.#stream = new StateStream(this.#store);
   }
 
-  get branch(): Branch | undefined {
-    return this.#stream.finish().branchAt(this.header.metadata.index);
+  restored(members: readonly RecordedMember[]): Directory {
+    return this.#stream.finish().restored(members, this.header.metadata.index);
   }
 
   push(chunk: Uint8Array): void {

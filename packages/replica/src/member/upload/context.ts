@@ -12,6 +12,7 @@ import type { UploadLimits } from './limits.js';
 
 export interface UploadSeams {
   readonly archive: Archive;
+  readonly placeNote?: { write(generation: number): void };
   readonly clock: Clock;
   readonly calendar: Calendar;
   readonly loop: EventLoop;

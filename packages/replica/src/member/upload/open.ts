@@ -9,7 +9,7 @@ import { reasonOf } from './attempts.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
-import { wasRestoredFrom } from './place.js';
+import { PlaceNote } from './place.js';
 
 type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
@@ -22,11 +22,11 @@ export async function prepareBackup(
   hasTrace: boolean,
 ): Promise<StartBackup> {
   const destination = options.url.replace(/\/+$/, '');
-  const unplaced = wasRestoredFrom(dataDirectory, destination) ? 0 : undefined;
+  const placeNote = new PlaceNote(dataDirectory, destination);
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
-    const place = replica?.state.directory.place;
-    return place?.url === destination ? place.generation : unplaced;
+    const place = replica?.state.directory.places.find(({ url }) => url === destination);
+    return place === undefined ? placeNote.generation : Math.max(place.generation, placeNote.generation ?? 0);
   };
   const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
     throw invalidArgument(`backup: ${reasonOf(error)}`);
@@ -44,7 +44,7 @@ export async function prepareBackup(
         destination,
         limits: { intervalMs, keepMs },
       },
-      { ...seams, archive, trace: hasTrace ? seams.trace : warningTrace(url) },
+      { ...seams, archive, placeNote, trace: hasTrace ? seams.trace : warningTrace(url) },
       driver,
     );
   };

@@ -73,14 +73,16 @@ export async function claimTimeline(context: LeaderContext, hasHadUploads: boole
     context.start.missedMs ??= Math.floor(context.calendar.dateMs());
     // Nothing here can show whether the cluster was rolled back before now.
     await attempts.repeated((signal) => noteUnproven(archive, timeline.id, appliedIndex - 1, signal));
-    // A timeline that was pruned and comes back may end below its children's branches, which would then pass for its successors.
-    const { children } = kinOf(await attempts.repeated((signal) => readTimelines(archive, signal)), record);
-    for (const child of children)
-      await attempts.repeated((signal) => noteUnchosen(archive, timeline.id, child, signal));
   }
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'owned', record };
   return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
+}
+
+/** A timeline that was pruned and comes back may end below its children's branches, which would then pass for its successors. */
+export async function disownChildren({ archive, attempts }: LeaderContext, record: TimelineRecord): Promise<void> {
+  const { children } = kinOf(await attempts.repeated((signal) => readTimelines(archive, signal)), record);
+  for (const child of children) await attempts.repeated((signal) => noteUnchosen(archive, record.id, child, signal));
 }
 
 /**

@@ -32,7 +32,6 @@ import {
   type Timeline,
   type TimelineRecord,
 } from '@quorate/archive';
-import { SEVENTH_VERSION } from '@quorate/store';
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 import { Attempts, reasonOf } from './attempts.js';
@@ -56,7 +55,7 @@ import {
   surveyFamily,
   surveyOwn,
 } from './survey.js';
-import { claimTimeline, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
+import { claimTimeline, disownChildren, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
 type Task =
   | 'takeover'
@@ -138,7 +137,8 @@ export class Uploader {
   readonly #notes: EndNotes;
   /** Whether a survey has yet to be followed by a look at the other timelines, which needs this one's first full. */
   #isChoiceDue = false;
-  #isPlaceDue = true;
+  /** The cluster version at which the place was last claimed, or 0 if a survey has asked for another look. */
+  #placeVersion = 0;
   /** The index of the full that retention has last read and found whole. */
   #provenIndex: number | undefined;
   /** The date in the future that has been noted in the bucket. */
@@ -192,7 +192,7 @@ export class Uploader {
       this.#start('takeover', () => this.#takeOver());
       return;
     }
-    if (this.#isPlaceDue && this.#context.replica.state.store.clusterVersion >= SEVENTH_VERSION)
+    if (this.#placeVersion < this.#context.replica.state.store.clusterVersion)
       this.#start('place', () => this.#claimPlace());
     if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
     if (this.#doubts.isDue) this.#start('doubt', () => this.#noteDoubts(record));
@@ -216,7 +216,7 @@ export class Uploader {
   }
 
   async #claimPlace(): Promise<void> {
-    this.#isPlaceDue = false;
+    this.#placeVersion = this.#context.replica.state.store.clusterVersion;
     await claimPlace(this.#context);
   }
 
@@ -344,6 +344,7 @@ export class Uploader {
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
     this.#foundIndex = next.foundIndex;
+    if (next.foundIndex === 0) await disownChildren(context, record);
     if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
     if (next.kind === 'unread') return this.#loseBase(undefined);
@@ -504,7 +505,7 @@ export class Uploader {
     const { archive, attempts, calendar, clock, limits } = this.#context;
     // The place may have changed since the last upload.
     await this.#confirm(this.#lastLink);
-    this.#isPlaceDue = true;
+    this.#placeVersion = 0;
     // Retention follows each survey, so a short time to keep needs frequent ones.
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));

@@ -49,7 +49,7 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
   const backed = await BackedUpCluster.started({ limits: { surveyMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
-  assert.ok(list <= 11, `${list} listings at the first start`);
+  assert.ok(list <= 12, `${list} listings at the first start`);
   await backed.write(8, 1_000);
   assert.equal(backed.bucket.requests.list, list);
   await backed.write(5, 1_000);

@@ -1,12 +1,12 @@
 /** Tests a member that starts while the disk of its backup is not mounted. */
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { type OpenOptions, open } from '../../../src/index.js';
+import { type OpenOptions, open, restore } from '../../../src/index.js';
 
 /** `swap()` mounts or unmounts a disk, which is empty at first. */
 function machine(t: TestContext) {
@@ -39,7 +39,7 @@ function machine(t: TestContext) {
   };
 }
 
-const BARE = /mount its disk, or create the folder \.incoming/;
+const BARE = /mount its disk, or create the folder \.generation\/1 in it/;
 
 test('a member writes nothing into a bare mount point, and goes on once the disk is there', async (t) => {
   const { point, start, swap } = machine(t);
@@ -79,15 +79,44 @@ test('the files in a mount point do not pass for the backup once the disk has be
   await unmounted.isOk();
   await unmounted.member.close();
   swap();
-  mkdirSync(path.join(point, '.incoming'));
+  mkdirSync(path.join(point, '.generation/1'), { recursive: true });
   const mounted = await start('data');
   await mounted.isOk();
   await mounted.member.close();
   swap();
   const again = await start('data');
-  await again.fails(/mount its disk, or delete the file \.generation/);
-  rmSync(path.join(point, '.generation'));
+  await again.fails(/create the folder \.generation\/2 in it/);
+  mkdirSync(path.join(point, '.generation/2'));
   await again.isOk();
+});
+
+for (const clusterVersionMax of [6, 7]) {
+  test(`a directory is outdated once a leader of version ${clusterVersionMax} has used its copy`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const first = await start('data', 'point', { clusterVersionMax });
+    await first.isOk();
+    await first.member.close();
+    cpSync(point, path.join(point, '../other'), { recursive: true });
+    swap();
+    const second = await start('data', 'point', { clusterVersionMax });
+    await second.isOk();
+    await second.member.close();
+    swap();
+    await (await start('data', 'point', { clusterVersionMax })).fails(/\.generation\/2/);
+  });
+}
+
+test('a cluster that is restored from a snapshot knows the directory too', async (t) => {
+  const { point, start, swap } = machine(t);
+  const first = await start('data');
+  await first.isOk();
+  const [snapshot, source] = [first.member.door.snapshot(), [] as Buffer[]];
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(Buffer.from(piece));
+  snapshot.release();
+  await restore({ dir: path.join(point, '../restored'), name: 'a', source });
+  await first.member.close();
+  swap();
+  await (await start('restored', 'point', { name: 'a' })).fails(BARE);
 });
 
 test('a new URL needs no preparation', async (t) => {
