@@ -97,7 +97,7 @@ interface PortFiles {
   readonly isAutomatic: boolean;
 }
 
-/** Reads the certificate flags of one port. Returns undefined if the port needs no certificate. */
+/** Reads the certificate flags of one port. Returns undefined if none of its URLs uses https. */
 function readFiles(
   reader: Reader,
   port: 'client' | 'peer',
@@ -113,12 +113,11 @@ function readFiles(
   if (plain !== undefined && (certFile !== '' || keyFile !== '' || reader.boolean(auth))) {
     reader.warnings.push(`${plain.text} is http: connections to it are neither encrypted nor checked`);
   }
+  if (secure === undefined) return undefined;
   const isAutomatic = reader.boolean(auto);
-  // A member that listens only at http still needs its certificate to dial the peers that have moved to https.
-  if (secure === undefined && (port === 'client' || !(hasFiles || isAutomatic))) return undefined;
   if (isAutomatic && hasFiles) reader.warnings.push(`--${auto} is ignored: there are files`);
   if (!hasFiles && !isAutomatic) {
-    reader.errors.push(`TLS key/cert (--${cert}, --${key}) must be provided for ${port} url ${secure?.text}`);
+    reader.errors.push(`TLS key/cert (--${cert}, --${key}) must be provided for ${port} url ${secure.text}`);
   }
   if ((clientCertFile === '') !== (clientKeyFile === '')) {
     reader.errors.push(`--${clientCert} and --${clientKey} need each other`);

@@ -89,14 +89,3 @@ test("etcd's flags secure each address as its URLs say", () => {
     /^http:\/\/127.0.0.1:1 is http: connections to it are neither encrypted nor checked$/,
   );
 });
-
-test('a member with only http peer URLs keeps its peer certificate, to dial those who have moved to https', () => {
-  const [members, without] = [['--peer-cert-file=pc', '--peer-key-file=pk'], []].map((flags) => {
-    const read = readArguments(flags, {});
-    assert.ok(read.kind === 'values');
-    const plan = planServer(read.values, () => false);
-    assert.ok(plan.ok);
-    return plan.etcdOptions.tls?.members;
-  });
-  assert.deepEqual([members?.certFile, members?.plain, without], ['pc', 'allowed', undefined]);
-});

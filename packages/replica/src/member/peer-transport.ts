@@ -17,14 +17,7 @@ export interface PeerTransport {
 export async function peerTransport(settings: MemberSettings, trace: Tracer): Promise<PeerTransport> {
   const { tls: options } = settings;
   const token = joinTokenOf(settings, trace);
-  const schemes = schemesOf(settings);
-  if (options === undefined) {
-    const dial: Transport['dial'] = (address) => {
-      if (schemes?.at(address) !== 'https') return plainTransport.dial(address);
-      throw new Error(`the peer URL is https://${address}, so this member needs --peer-cert-file and --peer-key-file`);
-    };
-    return { transport: { ...plainTransport, dial, token, schemes }, close: () => {} };
-  }
+  if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.
   const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
     import('../adapters/tls/peer-sockets.js'),
@@ -50,7 +43,7 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
       failed: (address, reason) => trace.event('tls-failed', { address, reason }),
     },
     token,
-    schemes,
+    settings.peer?.followsSchemes === true ? new PeerSchemes(settings.cluster?.members ?? []) : undefined,
   );
   const close = (): void => {
     stopListening();
@@ -59,12 +52,6 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
     credentials.close();
   };
   return { transport, close };
-}
-
-function schemesOf({ peer, cluster, tls }: MemberSettings): PeerSchemes | undefined {
-  if (peer?.followsSchemes !== true) return undefined;
-  // An http URL that was left in the initial list must not weaken a member that has moved to TLS.
-  return new PeerSchemes(tls !== undefined && tls.plain !== 'allowed' ? [] : (cluster?.members ?? []));
 }
 
 function joinTokenOf({ peer, clusterVersionMax: versionMax }: MemberSettings, trace: Tracer): JoinToken | undefined {

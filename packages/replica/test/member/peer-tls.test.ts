@@ -227,32 +227,7 @@ test('a member that listens with and without TLS takes plain connections only at
   }
 });
 
-test('members that follow the schemes of their URLs move to https one at a time', async (t) => {
-  const ca = new TestCa(t);
-  const addresses = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const listed = addresses.map((address, n) => ({ name: `m${n}`, peerUrls: [`http://${address}`] }));
-  const members = await Promise.all(
-    addresses.map((listen, n) =>
-      start({
-        name: `m${n}`,
-        peer: { listen, followsSchemes: true },
-        cluster: { token: 't', members: listed, state: 'new' },
-        tls: { ...files(ca, `m${n}`), caFile: ca.caFile, plain: 'allowed' },
-      }),
-    ),
-  );
-  for (const [n, { member, options }] of members.entries()) {
-    await writeAndRead(members, `before ${n}`);
-    const id = member.cluster.status().members.find(({ peerAddress }) => peerAddress === addresses[n])?.id ?? 0;
-    await member.cluster.update(id, [`https://${addresses[n]}`]);
-    await writeAndRead(members, `updated ${n}`);
-    await member.close({ timeoutMs: 500 });
-    members[n] = await start({ ...options, tls: { ...(options.tls as TlsOptions), plain: 'refused' } });
-  }
-  await writeAndRead(members, 'moved');
-});
-
-test('an https URL is never dialled in plain TCP, and an http URL is', async (t) => {
+test('an https URL is never dialled in plain TCP, and an http URL only while plain connections are allowed', async (t) => {
   const ca = new TestCa(t);
   const firstBytes: number[] = [];
   const server = createServer((socket) =>
@@ -264,7 +239,7 @@ test('an https URL is never dialled in plain TCP, and an http URL is', async (t)
   t.after(() => server.close());
   const address = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   const dialled = async (scheme: string, plain: TlsOptions['plain']): Promise<string> => {
-    const tls = plain && { ...files(ca, 'a'), caFile: ca.caFile, plain };
+    const tls = { ...files(ca, 'a'), caFile: ca.caFile, plain };
     const settings = { peer: { listen: address, followsSchemes: true }, tls } as unknown as MemberSettings;
     const { transport, close } = await peerTransport(settings, { event: () => {} });
     t.after(close);
@@ -282,9 +257,8 @@ test('an https URL is never dialled in plain TCP, and an http URL is', async (t)
   };
   assert.equal(await dialled('https', 'allowed'), 'tls tls');
   assert.equal(await dialled('https', 'refused'), 'tls tls');
-  assert.equal(await dialled('http', 'allowed'), 'plain plain');
-  assert.equal(await dialled('http', 'refused'), 'tls plain');
-  await assert.rejects(dialled('https', undefined), /needs --peer-cert-file/);
+  assert.equal(await dialled('http', 'allowed'), 'tls plain');
+  assert.equal(await dialled('http', 'refused'), 'tls tls');
 });
 
 test('a half-written pair leaves the old one in use, and a revoked certificate is refused', async (t) => {

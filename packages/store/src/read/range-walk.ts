@@ -28,6 +28,8 @@ const LOOKUP_WORK = 3;
 const BYTES_PER_WORK = 256;
 /** Most prefixes of the filter `unlessUnder` that count. The filter is only a hint, which etcd ignores altogether. */
 const TWIN_PREFIXES_MAX = 32;
+/** Longest key and prefix for which that filter holds, so that one step stays short. */
+const TWIN_BYTES_MAX = 2048;
 /** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
 const DROPPED = undefined as never;
 
@@ -252,10 +254,12 @@ export class RangeWalk {
     const { key: prefix, unlessUnder: twinPrefixes } = this.operation;
     if (twinPrefixes === undefined) return false;
     const { versions } = this.record;
-    const key = versions.keys.text(versions.keyHandle(version));
+    const handle = versions.keyHandle(version);
+    if (versions.keys.length(handle) > TWIN_BYTES_MAX) return false;
+    const key = versions.keys.text(handle);
     if (!key.startsWith(prefix)) return false;
     return twinPrefixes.some((twinPrefix) => {
-      this.work += LOOKUP_WORK + Math.floor(twinPrefix.length / BYTES_PER_WORK);
+      this.work += LOOKUP_WORK + Math.floor((twinPrefix.length + key.length) / BYTES_PER_WORK);
       const twin = newestVersion(this.#view.root, versions, twinPrefix + key.slice(prefix.length));
       return twin !== NO_VERSION && !isTombstone(twin);
     });
@@ -296,7 +300,8 @@ export function unlessUnder(
   keyOf: (bytes: Uint8Array) => Key,
 ): RangeOperation {
   if (prefixes.length === 0 || operation.rangeEnd === undefined || operation.revision > 0) return operation;
-  return { ...operation, unlessUnder: prefixes.slice(0, TWIN_PREFIXES_MAX).map((prefix) => keyOf(prefix)) };
+  const counted = prefixes.slice(0, TWIN_PREFIXES_MAX).map((prefix) => keyOf(prefix));
+  return { ...operation, unlessUnder: counted.filter(({ length }) => length <= TWIN_BYTES_MAX) };
 }
 
 function neverKept(): never {

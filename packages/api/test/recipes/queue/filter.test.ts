@@ -21,6 +21,12 @@ test('the filter leaves out the keys whose twin exists now, before the limit app
   assert.equal((await keysOf(store, 'app/delays/', { revision })).length, 4);
 });
 
+test('the filter does not look up the twins of long keys, which would stall the member', async () => {
+  const store = testStoreIn('plain');
+  for (const folder of ['jobs', 'delays']) await store.kv.put(`app/${folder}/${'x'.repeat(3_000)}`, '');
+  assert.equal((await keysOf(store, 'app/delays/')).length, 1);
+});
+
 test('the filter needs the permission to read its prefix', async () => {
   const store = testStoreIn('with users');
   await store.kv.put('app/jobs/a', '');

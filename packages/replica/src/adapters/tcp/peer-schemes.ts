@@ -1,4 +1,4 @@
-/** Tells from the peer URLs whether an address is to be dialled with TLS, as etcd does. */
+/** Tells from the peer URLs whether an address must be dialled with TLS. */
 
 type Members = readonly { readonly peerUrls: readonly string[] }[];
 type Scheme = 'http' | 'https';

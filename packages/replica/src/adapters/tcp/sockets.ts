@@ -19,7 +19,7 @@ export interface Transport {
   readonly isSecure: boolean;
   /** The secret that members prove to each other in their handshakes. */
   readonly token?: JoinToken | undefined;
-  /** Set if the scheme of a peer's URL decides how it is dialled. */
+  /** Set if a peer's https URL forbids plain TCP. */
   readonly schemes?: PeerSchemes | undefined;
   /** Closes accepted connections that have not been passed to `onSocket` yet. */
   closeGreeting(): void;

@@ -2,8 +2,7 @@
  * Connections between members over TLS. Each side presents its certificate and checks that of the other.
  *
  * While a cluster migrates to TLS (`plain: 'allowed'`), members also accept plain connections, and fall back to plain TCP after a failed
- * handshake. With `schemes`, the peer's URL decides instead: https never gets plain TCP, and http does. A member that refuses plain
- * connections still tries TLS first at an http URL, because the peer may have moved without an update of its URL.
+ * handshake. With `schemes`, a peer whose URL is https gets no such fallback.
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
@@ -61,9 +60,7 @@ export class TlsTransport implements Transport {
 
   dial(address: string): Socket {
     const { options, dialling } = this.#credentials;
-    const scheme = this.schemes?.at(address);
-    if (scheme === 'http' && options.plain === 'allowed') return dialSocket(address);
-    const mayFallBack = scheme === undefined ? options.plain === 'allowed' : scheme === 'http';
+    const mayFallBack = options.plain === 'allowed' && this.schemes?.at(address) !== 'https';
     if (mayFallBack && this.#plain.has(address)) {
       const socket = dialSocket(address);
       socket.once('close', () => this.#plain.delete(address));

@@ -27,7 +27,7 @@ export interface PeerOptions {
   readonly advertise?: string;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly string[];
-  /** Whether the scheme of a peer's URL decides if it is dialled with TLS, as in etcd. @internal */
+  /** Whether a peer's https URL forbids plain TCP, as in etcd. @internal */
   readonly followsSchemes?: boolean;
   /** Secret of all members, at least 16 characters. Members without certificates prove it to each other on every connection. */
   readonly token?: string;
