@@ -33,7 +33,8 @@ const ORDER: Readonly<Record<string, string>> = {
     etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
     live metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
-  cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command sharing .',
+  cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command .',
+  library: 'sharing .',
   testkit: 'common contracts processes releases . servers',
 };
 

@@ -7,7 +7,7 @@ export interface Library {
 }
 
 export const LIBRARIES: readonly Library[] = [
-  { name: 'index', module: 'cli/dist/src/library.js' },
+  { name: 'index', module: 'library/dist/src/index.js' },
   { name: 'testing', module: 'replica/dist/src/test-store.js' },
   { name: 'ui', module: 'server/dist/src/ui/mount.js' },
   // Browser bundlers use this entry point instead of the Node.js client.

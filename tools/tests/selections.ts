@@ -15,17 +15,10 @@ const SECOND_TIER = [
     'processes/',
     'program.',
   ]
-    .concat(
-      'backup/snapshot-command.',
-      'queue/release-',
-      'schedule/release-',
-      'serve/dev.',
-      'serve/signals.',
-      'sharing/takeover.',
-      'ui/',
-    )
+    .concat('backup/snapshot-command.', 'queue/release-', 'schedule/release-', 'serve/dev.', 'serve/signals.', 'ui/')
     .map((part) => `cli/test/${part}`),
   ...['example.', 'guide.'].map((part) => `api/test/${part}`),
+  'library/test/sharing/takeover.',
   'server/test/foreign/',
   'simulator/test/seeds.',
   'tools/test/',

@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Store } from '@quorate/api';
-import { open } from '@quorate/cli/sharing/open';
 import { type ClientOptions, type ClientStore, connect } from '@quorate/client';
 import { connect as connectFromBrowser } from '@quorate/client/browser';
+import { open } from '@quorate/library/sharing/open';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
 

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import type { Store } from '@quorate/api';
-import { open } from '@quorate/cli/sharing/open';
+import { open } from '@quorate/library/sharing/open';
 import { testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 

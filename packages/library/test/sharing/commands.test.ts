@@ -6,12 +6,12 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
+import { EXIT } from '@quorate/cli/common/io';
 import { open } from '@quorate/replica';
 import { expressPage, type PageOptions } from '@quorate/server/ui/mount';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { addUsers, PageClient } from '@quorate/testkit/servers/page-calls';
-import { EXIT } from '../../src/common/io.js';
 import type { SharedStore } from '../../src/sharing/types.js';
 import { Scene, textAt } from './support.js';
 

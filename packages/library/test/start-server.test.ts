@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { freePorts } from '@quorate/testkit';
-import { type Config, type ConfigSources, parseConfig, startServer } from '../../src/library.js';
+import { type Config, type ConfigSources, parseConfig, startServer } from '../src/index.js';
 
 async function configOf(flags: ConfigSources['flags']): Promise<Config> {
   const [serverAddress = '', raftAddress = ''] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);

@@ -3,14 +3,15 @@
  *
  * Most programs only call `open()`, so every asynchronous function of the server and the command line loads its code at the first call.
  */
+
+import type { CliIo } from '@quorate/cli/common/io';
+import type { ServeModules } from '@quorate/cli/serve/serve';
 import type { Config, RunningServer, ServerModules } from '@quorate/server';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import type { CliIo } from './common/io.js';
-import type { ServeModules } from './serve/serve.js';
 
+export type { CliIo } from '@quorate/cli/common/io';
 export * from '@quorate/replica';
 export * from '@quorate/server';
-export type { CliIo } from './common/io.js';
 export { open } from './sharing/open.js';
 export type { SharedOptions, SharedStore } from './sharing/types.js';
 
@@ -24,7 +25,7 @@ export async function startServer(
   modules?: Partial<ServerModules>,
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
-  return await (await import('./serve/start-server.js')).startWithDefaults(config, modules, etcdOptions);
+  return await (await import('@quorate/cli/serve/start-server')).startWithDefaults(config, modules, etcdOptions);
 }
 
 /**
@@ -36,6 +37,6 @@ export async function runCli(
   io: CliIo,
   loadServe?: () => Promise<ServeModules>,
 ): Promise<number> {
-  const load = loadServe ?? (async () => (await import('./serve/start-server.js')).MEMBER_MODULES);
-  return await (await import('./program.js')).runCli(argv, io, load);
+  const load = loadServe ?? (async () => (await import('@quorate/cli/serve/start-server')).MEMBER_MODULES);
+  return await (await import('@quorate/cli/program')).runCli(argv, io, load);
 }
