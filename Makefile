@@ -83,7 +83,7 @@ simulate: build ## run clusters under virtual time and faults, from a fresh seed
 	@node packages/simulator/dist/src/bin.js --seed $$(date +%s) --minutes 1
 
 calls: build ## call every public function 100,000 times with every kind of value, while members are killed; SEED=n repeats a run
-	@node packages/cli/dist/test/every-call/bin.js $(if $(SEED),--seed $(SEED))
+	@node packages/system-tests/dist/test/every-call/bin.js $(if $(SEED),--seed $(SEED))
 
 bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd's JSON gateway
 	@node bench/dist/key-api.js

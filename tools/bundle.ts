@@ -18,7 +18,7 @@ import { copyFileSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs'
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import type { InputOptions, Plugin, SourceDescription } from 'rolldown';
-import { isDependency } from './files.js';
+import { isDependency, packagesWith } from './files.js';
 import { LIBRARIES } from './libraries.js';
 import { buildPage, PAGE_INPUTS, PAGE_LICENSES, PAGE_MODULE } from './page.js';
 import { MAP_OPTIONS, SOURCE_MAPS } from './source-maps.js';
@@ -53,7 +53,7 @@ function isPageUpToDate(): boolean {
 }
 
 function isUpToDate(): boolean {
-  const inputs = readdirSync(PACKAGES).map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
+  const inputs = packagesWith('src').map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
   const tools = [
     SELF,
     PAGE_MODULE,

@@ -22,11 +22,9 @@ export function sources(folder: string): string[] {
   return [...filesOf(folder, '.ts'), ...filesOf(folder, '.tsx')];
 }
 
-/** Returns the folder names of the packages. A checkout may still hold the build output of a package that was renamed. */
-export function packages(): string[] {
-  return readdirSync(path.join(ROOT, 'packages')).filter((name) =>
-    existsSync(path.join(ROOT, 'packages', name, 'package.json')),
-  );
+/** Returns the folder names of the packages that have sources, or tests. A checkout may still hold the build output of a renamed package. */
+export function packagesWith(part: 'src' | 'test'): string[] {
+  return readdirSync(path.join(ROOT, 'packages')).filter((name) => existsSync(path.join(ROOT, 'packages', name, part)));
 }
 
 /** Whether an import names a module of Node.js or a third-party package. Bundles leave those out. */

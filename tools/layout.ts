@@ -7,7 +7,7 @@
  */
 import { existsSync, readdirSync } from 'node:fs';
 import path from 'node:path';
-import { filesOf, packages, ROOT, read, sources } from './files.js';
+import { filesOf, packagesWith, ROOT, read, sources } from './files.js';
 
 const FOLDER_FILES_MAX = 20;
 /** The largest share of all source lines that one package may hold. */
@@ -53,7 +53,7 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
 /** Folders that store or send Raft's data but need none of Raft's code, so they may import only its types. */
 const RAFT_TYPES_ONLY: readonly string[] = ['packages/replica/src/wal', 'packages/replica/src/wire'];
 
-const PACKAGES = packages();
+const PACKAGES = packagesWith('src');
 
 interface Import {
   readonly file: string;

@@ -1,10 +1,10 @@
 /** Finds the test files. The runner names each by the path of its source within the repository. */
 import path from 'node:path';
-import { filesOf, packages, ROOT } from '../files.js';
+import { filesOf, packagesWith, ROOT } from '../files.js';
 
 /** Lists the sources, because `dist` may hold tests that were removed, and may lack some that the build skipped. */
 export function testFiles(): string[] {
-  const folders = [...packages().map((name) => `packages/${name}`), 'bench', 'tools'];
+  const folders = [...packagesWith('test').map((name) => `packages/${name}`), 'bench', 'tools'];
   return folders.flatMap((folder) => filesOf(`${folder}/test`, '.test.ts')).toSorted();
 }
 

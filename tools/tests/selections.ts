@@ -4,19 +4,12 @@ import { matches } from './files.js';
 /** The files that `make test` leaves out. Any other file is in the first tier, where it can start no program that needs installing. */
 const SECOND_TIER = [
   // These files start many processes, or install packages.
-  ...[
-    'deploy/',
-    'every-call/',
-    'keys/',
-    'kubeadm/',
-    'migrate/',
-    'package/',
-    'playground/command.',
-    'processes/',
-    'program.',
-  ]
-    .concat('backup/snapshot-command.', 'queue/release-', 'schedule/release-', 'serve/dev.', 'serve/signals.', 'ui/')
-    .map((part) => `cli/test/${part}`),
+  ...['browser/', 'deploy/', 'every-call/', 'kubeadm/', 'package/', 'playground/', 'processes/']
+    .concat('releases/locks-', 'releases/queue-', 'releases/schedule-')
+    .map((part) => `system-tests/test/${part}`),
+  ...['backup/snapshot-command.', 'keys/', 'migrate/', 'program.', 'serve/dev.', 'serve/signals.'].map(
+    (part) => `cli/test/${part}`,
+  ),
   ...['example.', 'guide.'].map((part) => `api/test/${part}`),
   'library/test/sharing/takeover.',
   'server/test/foreign/',
@@ -71,7 +64,7 @@ const SECOND_TIER = [
 
 /** The clusters of real processes that the first tier runs all the same: the key API with failover, TLS with users, and backup. */
 const FIRST_TIER_CLUSTERS = ['failures.', 'secure-start.', 'backup-of-three.'].map(
-  (part) => `cli/test/processes/${part}`,
+  (part) => `system-tests/test/processes/${part}`,
 );
 
 /** The files that also run on Node.js 24. */
@@ -83,6 +76,8 @@ export const NODE_24 = [
   'test/keys/',
   'test/backup/',
   'test/users/',
+  'releases/locks-',
+  'releases/released-files.',
   'serve/dev',
   'installed',
   'idle-memory',
@@ -125,7 +120,7 @@ export const ALONE = [
 ];
 
 /** The files that run one after another in one process. Chromium may raise its own priority, and several browsers starve the members. */
-export const IN_TURN = ['cli/test/ui/'];
+export const IN_TURN = ['system-tests/test/browser/'];
 
 export function isFirstTier(file: string): boolean {
   return matches(file, FIRST_TIER_CLUSTERS) || !matches(file, SECOND_TIER);

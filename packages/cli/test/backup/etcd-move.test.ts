@@ -285,7 +285,11 @@ it('a backup of release 0.3.0 is restored and converted', async (t) => {
   const [file, converted] = [path.join(folder, 'old.db'), path.join(folder, 'converted.db')];
   writeFileSync(
     file,
-    gunzipSync(readFileSync(fileURLToPath(new URL('../../../test/fixtures/backup-0.3.0.db.gz', import.meta.url)))),
+    gunzipSync(
+      readFileSync(
+        fileURLToPath(new URL('../../../../system-tests/test/fixtures/backup-0.3.0.db.gz', import.meta.url)),
+      ),
+    ),
   );
   assert.match(await succeeds('snapshot', 'convert', file, converted), /need a new password at etcd.*: root/);
   const [node = '', ...argv] = shortLived('quorate');

@@ -18,8 +18,8 @@ const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8',
 
 export function frozenFile(part: Part, version: Version): string {
   const files: Readonly<Record<Part, string>> = {
-    programs: `packages/cli/test/fixtures/quorate-${version}.json.gz`,
-    data: `packages/cli/test/fixtures/data-${version}.json.gz`,
+    programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
+    data: `packages/system-tests/test/fixtures/data-${version}.json.gz`,
     names: `api-report/released/${version}.txt`,
   };
   return path.join(ROOT, files[part]);

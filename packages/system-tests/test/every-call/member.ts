@@ -7,12 +7,12 @@ import { createServer } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { serialize } from 'node:v8';
+import { runCli } from '@quorate/cli/program';
+import { loadMemberModules } from '@quorate/cli/serve/open-member';
 import { Client } from '@quorate/client';
 import { type Member, openStandalone } from '@quorate/replica';
 import { SeededRandom } from '@quorate/simulator';
 import { isOwnFailure } from '@quorate/testkit';
-import { runCli } from '../../src/program.js';
-import { loadMemberModules } from '../../src/serve/open-member.js';
 import { Caller, type Journal } from './caller.js';
 import type { Surface } from './public-types.js';
 

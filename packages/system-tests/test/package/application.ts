@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url';
 import { installerEnvironment } from '@quorate/testkit';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
-const APPLICATIONS = path.join(ROOT, 'packages', 'cli', 'test', 'package', 'applications');
+const APPLICATIONS = path.join(ROOT, 'packages', 'system-tests', 'test', 'package', 'applications');
 const RUN_MS_MAX = 600_000;
 
 export interface Application {

@@ -17,7 +17,7 @@ import { type Env, Network, ON_LINUX, Place } from './places.js';
 import { DEPLOY, ROOT, Tool, toolFor } from './tools.js';
 
 const COMPOSE_FILE = path.join(DEPLOY, 'compose', 'compose.yaml');
-const CONFINED = path.join(ROOT, 'packages', 'cli', 'test', 'deploy', 'confined.py');
+const CONFINED = path.join(ROOT, 'packages', 'system-tests', 'test', 'deploy', 'confined.py');
 const NAMES = ['node1', 'node2', 'node3'];
 const STATE = '/var/lib/quorate';
 /** Ids that stand for the unit's dynamic user, and for its supplementary group. */

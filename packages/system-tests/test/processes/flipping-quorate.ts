@@ -1,7 +1,8 @@
 /** The program `quorate` on a machine with bad memory: SIGUSR2 flips a bit in the value of the key `flipped`, another one at each member. */
+
+import { runCli } from '@quorate/cli/program';
+import { runProgram } from '@quorate/cli/serve/run-program';
 import { flipBitInMemory } from '@quorate/testkit/common/damage';
-import { runCli } from '../../src/program.js';
-import { runProgram } from '../../src/serve/run-program.js';
 
 await runProgram((argv, io, load) =>
   runCli(argv, io, async () => {

@@ -1,7 +1,7 @@
 /**
  * Runs many random sequences of pod events, one after another on the same cluster:
  *
- *     node packages/cli/dist/test/deploy/soak.js --sequences 100 --seed 1 [--secure]
+ *     node packages/system-tests/dist/test/deploy/soak.js --sequences 100 --seed 1 [--secure]
  *
  * The pods use the chart's environment, except that absent members are removed sooner and the key limit is higher.
  */
