@@ -20,11 +20,12 @@ const ORDER: Readonly<Record<string, string>> = {
   proto: 'common wire json codec messages .',
   grpc: 'common hpack grpc http2 .',
   store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
+  'etcd-files': '.',
   archive: 'common bucket format read .',
   api: 'common arguments store recipes recipes/queue recipes/schedule .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
-    adapters/system adapters/disk adapters/tcp adapters/tls etcd
+    adapters/system adapters/disk adapters/tcp adapters/tls etcd-conversion
     member/interface member/arguments member/start rebuild member/repair member member/lasting embedded virtual .`,
   integrations: '.',
   ui: 'protocol common kit pages frame .',

@@ -9,7 +9,7 @@ import {
   type SnapshotSummary,
 } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { etcdDatabaseIn, openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
+import { etcdDatabaseIn, openEtcdBackup } from '@quorate/replica/etcd-conversion/etcd-backup';
 import { restoreConverted } from '@quorate/replica/member/start/restore';
 import { WalError } from '@quorate/replica/wal/format/errors';
 import type { SnapshotHeader } from '@quorate/replica/wal/format/snapshot-header';

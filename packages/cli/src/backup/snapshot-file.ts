@@ -7,10 +7,10 @@ import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
+import { DIGEST_BYTES } from '@quorate/etcd-files/seal';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
-import { EtcdFileError, isBolt } from '@quorate/replica/etcd/bolt-format';
-import { openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
-import { DIGEST_BYTES } from '@quorate/replica/etcd/seal';
+import { openEtcdBackup } from '@quorate/replica/etcd-conversion/etcd-backup';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */

@@ -2,8 +2,8 @@
 import { fstatSync, statSync } from 'node:fs';
 import path from 'node:path';
 import type { SnapshotPiece } from '@quorate/client';
+import { isBolt } from '@quorate/etcd-files/bolt-format';
 import type { SnapshotSummary } from '@quorate/replica';
-import { isBolt } from '@quorate/replica/etcd/bolt-format';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
 import { askStatus } from '../cluster/status.js';

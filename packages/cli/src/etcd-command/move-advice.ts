@@ -3,8 +3,8 @@
  * the comments have no character that matters to a shell which takes them for commands, as zsh does.
  */
 import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:fs';
-import { BoltReader } from '@quorate/replica/etcd/bolt-reader';
-import { FileWindow } from '@quorate/replica/etcd/file-window';
+import { BoltReader } from '@quorate/etcd-files/bolt-reader';
+import { FileWindow } from '@quorate/etcd-files/file-window';
 import type { ListedMember } from '@quorate/server/config/urls';
 
 export interface MovingMember {

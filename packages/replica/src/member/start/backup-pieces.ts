@@ -1,5 +1,5 @@
 /** Reads the source of a restore, which may be a backup of Quorate or a snapshot of etcd. */
-import { isBolt, META } from '../../etcd/bolt-format.js';
+import { isBolt, META } from '@quorate/etcd-files/bolt-format';
 import type { SavedState } from '../arguments/restore-options.js';
 
 /** Bytes read or written at a time. Small chunks limit how much data is buffered for the disk. */
@@ -20,7 +20,7 @@ export async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> 
       yield* whole;
       return;
     }
-    const backup = await (await import('../../etcd/etcd-backup.js')).spoolEtcdBackup(whole);
+    const backup = await (await import('../../etcd-conversion/etcd-backup.js')).spoolEtcdBackup(whole);
     try {
       yield* split(backup.pieces());
     } finally {

@@ -3,12 +3,12 @@
  * snapshot save`.
  */
 import { createHash } from 'node:crypto';
+import { DIGEST_BYTES, SECTOR_BYTES } from '@quorate/etcd-files/seal';
 import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import type { Directory, RecordedMember } from '../../core/members/directory.js';
 import { StateStream } from '../../core/state/state-stream.js';
-import type { EtcdBackup } from '../../etcd/etcd-backup.js';
-import { DIGEST_BYTES, SECTOR_BYTES } from '../../etcd/seal.js';
+import type { EtcdBackup } from '../../etcd-conversion/etcd-backup.js';
 import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
 import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
 

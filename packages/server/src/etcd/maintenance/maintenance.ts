@@ -18,7 +18,7 @@ import {
 } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
 import { failureToCatchUp } from '@quorate/replica/core/common/failure';
-import { etcdDatabaseOf } from '@quorate/replica/etcd/to-etcd';
+import { etcdDatabaseOf } from '@quorate/replica/etcd-conversion/to-etcd';
 import { type Alarm, type AlarmKind, SEVENTH_VERSION, type StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';

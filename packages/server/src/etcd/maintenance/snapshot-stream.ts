@@ -5,9 +5,9 @@
  * ignored when the snapshot is loaded.
  */
 import { createHash } from 'node:crypto';
+import { paddingAfter } from '@quorate/etcd-files/seal';
 import { GRPC_CODES, type SnapshotRequest, type SnapshotResponse } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
-import { paddingAfter } from '@quorate/replica/etcd/seal';
 import type { CallContext, Duplex } from '../common/service.js';
 
 const BLOB_BYTES = 32 * 1024;

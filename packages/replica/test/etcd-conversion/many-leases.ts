@@ -1,6 +1,6 @@
 /** A program that writes many leases of keys in etcd's format, so that its heap can be capped. It prints the number of bytes. */
 import { lastingMs } from '@quorate/store/keyspace/leases';
-import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd/to-etcd.js';
+import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd-conversion/to-etcd.js';
 import { IDS, sampleState } from './samples.js';
 
 const state = sampleState(1, 0);

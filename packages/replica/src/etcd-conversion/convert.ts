@@ -1,8 +1,9 @@
 /** Turns a Quorate backup into a snapshot of etcd. The state is loaded into memory, because etcd's rows are in another order. */
+
+import { sealed } from '@quorate/etcd-files/seal';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { StateMachine } from '../core/state/state-machine.js';
 import { SnapshotUnframer } from '../wal/format/snapshot-stream.js';
-import { sealed } from './seal.js';
 import { etcdDatabaseOf, lossesAtEtcd } from './to-etcd.js';
 
 export interface Converted {

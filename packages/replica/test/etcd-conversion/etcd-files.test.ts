@@ -5,19 +5,19 @@ import { Readable } from 'node:stream';
 import { describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
+import { authBuckets } from '@quorate/etcd-files/auth-rows';
+import { KIND, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
+import { rowOf, type WrittenBucket, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { messageOf } from '@quorate/etcd-files/fields';
+import { sealed } from '@quorate/etcd-files/seal';
 import type { Store } from '@quorate/store';
 import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
 import { LOCKED_HASH } from '../../src/adapters/system/passwords.js';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { framedState } from '../../src/core/state/framed-state.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
-import { authBuckets } from '../../src/etcd/auth-rows.js';
-import { KIND, META, metaChecksum } from '../../src/etcd/bolt-format.js';
-import { rowOf, type WrittenBucket, writeBolt } from '../../src/etcd/bolt-writer.js';
-import { spoolEtcdBackup } from '../../src/etcd/etcd-backup.js';
-import { messageOf } from '../../src/etcd/fields.js';
-import { sealed } from '../../src/etcd/seal.js';
-import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd/to-etcd.js';
+import { spoolEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
+import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd-conversion/to-etcd.js';
 import { inspectSnapshot } from '../../src/index.js';
 import { piecesOf } from '../../src/member/start/backup-pieces.js';
 import { SnapshotUnframer } from '../../src/wal/format/snapshot-stream.js';
@@ -190,7 +190,7 @@ it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", asy
     ]),
   );
   const backup = await spoolEtcdBackup(
-    sealed(writeBolt([alarm, ...authBuckets(store.auth), keysOnly('key'), keysOnly('meta')])),
+    sealed(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
   );
   await backup.close();
   assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);

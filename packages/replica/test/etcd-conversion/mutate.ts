@@ -5,9 +5,9 @@
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { EtcdFileError, META, metaChecksum } from '../../src/etcd/bolt-format.js';
-import { openEtcdBackup } from '../../src/etcd/etcd-backup.js';
-import { etcdDatabaseOf } from '../../src/etcd/to-etcd.js';
+import { EtcdFileError, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
+import { openEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
+import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 import { inspectSnapshot, QuorateError } from '../../src/index.js';
 import { IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
 

@@ -6,14 +6,14 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { inspect } from 'node:util';
+import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
+import { LOG_ADVICE, requireApplied } from '@quorate/etcd-files/etcd-log';
+import { FileWindow } from '@quorate/etcd-files/file-window';
+import { DIGEST_BYTES, hasDigestSize, sealed } from '@quorate/etcd-files/seal';
 import { BCRYPT_COSTS } from '../adapters/system/passwords.js';
 import { COMMAND_BYTES_MAX } from '../core/common/limits.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
-import { EtcdFileError } from './bolt-format.js';
-import { LOG_ADVICE, requireApplied } from './etcd-log.js';
-import { FileWindow } from './file-window.js';
 import { EtcdDatabase } from './from-etcd.js';
-import { DIGEST_BYTES, hasDigestSize, sealed } from './seal.js';
 
 const TRANSFER_BYTES = 1024 * 1024;
 const NAMED_KEYS_MAX = 10;

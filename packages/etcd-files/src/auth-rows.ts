@@ -15,15 +15,14 @@ import {
   type Role,
   type User,
 } from '@quorate/store';
-import { LOCKED_HASH } from '../adapters/system/passwords.js';
 import { type BoltReader, damaged } from './bolt-reader.js';
 import { rowOf, type WrittenBucket, type WrittenRow } from './bolt-writer.js';
 import { Fields, messageOf } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
-/** etcd's files have no key for tokens. */
-export function readAuth(bolt: BoltReader): Omit<AuthState, 'tokenKey'> {
+/** etcd's files have no key for tokens. A user whose password is the empty one gets `lockedHash`, which matches no password. */
+export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 'tokenKey'> {
   let [isEnabled, revision] = [false, FIRST_AUTH_REVISION];
   for (const row of bolt.rows('auth')) {
     const value = bolt.valueOf(row);
@@ -36,13 +35,15 @@ export function readAuth(bolt: BoltReader): Omit<AuthState, 'tokenKey'> {
     }
   }
   const users = new Map<string, User>();
-  for (const row of bolt.rows('authUsers')) users.set(row.key, userOf(row.key, bolt.valueOf(row), revision));
+  for (const row of bolt.rows('authUsers')) {
+    users.set(row.key, userOf(row.key, bolt.valueOf(row), revision, lockedHash));
+  }
   const roles = new Map<string, Role>();
   for (const row of bolt.rows('authRoles')) roles.set(row.key, roleOf(row.key, bolt.valueOf(row), row.position));
   return { isEnabled, revision, users, roles };
 }
 
-function userOf(name: string, message: Buffer, passwordRevision: number): User {
+function userOf(name: string, message: Buffer, passwordRevision: number, lockedHash: string): User {
   const roles = new Set<string>();
   let [passwordHash, hasPassword] = ['', true];
   for (const fields = new Fields(message); fields.next(); ) {
@@ -54,7 +55,7 @@ function userOf(name: string, message: Buffer, passwordRevision: number): User {
     }
   }
   // etcd keeps an empty hash for a user whose password was changed to the empty one.
-  passwordHash = hasPassword ? passwordHash || LOCKED_HASH : '';
+  passwordHash = hasPassword ? passwordHash || lockedHash : '';
   return { name, passwordHash, passwordRevision, roles: [...roles].toSorted() };
 }
 
@@ -93,8 +94,11 @@ export function coversKeys({ key, rangeEnd }: Permission): boolean {
   return key !== '' && (rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd);
 }
 
-/** Returns the buckets `auth`, `authRoles` and `authUsers`. */
-export function authBuckets({ isEnabled, revision, users, roles }: AuthState): readonly WrittenBucket[] {
+/** Returns the buckets `auth`, `authRoles` and `authUsers`. `lockedHash` is written as the empty hash. */
+export function authBuckets(
+  { isEnabled, revision, users, roles }: AuthState,
+  lockedHash: string,
+): readonly WrittenBucket[] {
   const revisionBytes = Buffer.alloc(8);
   revisionBytes.writeBigUInt64BE(BigInt(revision));
   const settings = [
@@ -104,7 +108,7 @@ export function authBuckets({ isEnabled, revision, users, roles }: AuthState): r
   return [
     { name: 'auth', rows: () => settings.values() },
     { name: 'authRoles', rows: () => namedRows(roles, encodeRole) },
-    { name: 'authUsers', rows: () => namedRows(users, encodeUser) },
+    { name: 'authUsers', rows: () => namedRows(users, (user) => encodeUser(user, lockedHash)) },
   ];
 }
 
@@ -112,9 +116,9 @@ function* namedRows<T>(all: ReadonlyMap<string, T>, encode: (one: T) => Buffer):
   for (const name of [...all.keys()].toSorted()) yield rowOf(Buffer.from(name, 'latin1'), encode(all.get(name) as T));
 }
 
-function encodeUser({ name, passwordHash, roles }: User): Buffer {
+function encodeUser({ name, passwordHash, roles }: User, lockedHash: string): Buffer {
   const options = messageOf(passwordHash === '' ? [[1, 1n]] : []);
-  const hash = passwordHash === LOCKED_HASH ? '' : passwordHash;
+  const hash = passwordHash === lockedHash ? '' : passwordHash;
   return messageOf([[1, name], [2, hash], ...roles.map((role) => [3, role] as const), [4, options]]);
 }
 

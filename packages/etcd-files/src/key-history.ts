@@ -3,7 +3,6 @@
  * stay in the file, and are read again when their key's turn comes.
  */
 import { NO_LEASE, type StateWriter } from '@quorate/store';
-import { COMMAND_BYTES_MAX } from '../core/common/limits.js';
 import { type BoltRow, damaged } from './bolt-reader.js';
 import type { FileWindow } from './file-window.js';
 import { decodeKeyRow, isDeletion, revisionIn } from './key-rows.js';
@@ -26,12 +25,14 @@ export class KeyHistory {
   /** The keys whose present value no request can carry. */
   readonly oversized: string[] = [];
   readonly #file: FileWindow;
+  readonly #requestBytesMax: number;
   readonly #blocks: Float64Array[] = [];
   readonly #newest: Map<string, number>[] = [new Map()];
   #order = 0;
 
-  constructor(file: FileWindow) {
+  constructor(file: FileWindow, requestBytesMax: number) {
     this.#file = file;
+    this.#requestBytesMax = requestBytesMax;
   }
 
   add({ key: rowKey, position, length }: BoltRow): void {
@@ -80,7 +81,7 @@ export class KeyHistory {
         if (isOrphan) this.orphans++;
         hasOlder = modRevision > compactRevision && isVisible(this.#number(change, OLDER));
         const { createRevision, version, value } = row;
-        if (change === newest && key.length + value.length > COMMAND_BYTES_MAX) this.oversized.push(key);
+        if (change === newest && key.length + value.length > this.#requestBytesMax) this.oversized.push(key);
         writer.version(
           { createRevision, modRevision, version, value, order, lease: isOrphan ? NO_LEASE : row.lease },
           hasOlder,

@@ -1,22 +1,23 @@
 /** Reads etcd's database, and writes its content as a Quorate backup. A StateReader checks the result like any other backup. */
 import { createHash } from 'node:crypto';
+import { AppendixReader } from '@quorate/etcd-files/appendix';
+import { readAuth } from '@quorate/etcd-files/auth-rows';
+import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
+import { BoltReader, damaged } from '@quorate/etcd-files/bolt-reader';
+import type { Applied } from '@quorate/etcd-files/etcd-log';
+import { Fields } from '@quorate/etcd-files/fields';
+import type { FileWindow } from '@quorate/etcd-files/file-window';
+import { KeyHistory } from '@quorate/etcd-files/key-history';
+import { revisionIn } from '@quorate/etcd-files/key-rows';
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { LEASE_TTL_SECONDS_MAX, StateReader, type StateSink, StateWriter } from '@quorate/store';
-import { BCRYPT_COSTS } from '../adapters/system/passwords.js';
+import { BCRYPT_COSTS, LOCKED_HASH } from '../adapters/system/passwords.js';
 import { nodePlatform } from '../adapters/system/platform.js';
+import { COMMAND_BYTES_MAX } from '../core/common/limits.js';
 import { Directory } from '../core/members/directory.js';
 import { encodeHead, StateStream } from '../core/state/state-stream.js';
 import type { SnapshotHeader } from '../wal/format/snapshot-header.js';
 import { SnapshotFramer, SnapshotUnframer } from '../wal/format/snapshot-stream.js';
-import { AppendixReader } from './appendix.js';
-import { readAuth } from './auth-rows.js';
-import { EtcdFileError } from './bolt-format.js';
-import { BoltReader, damaged } from './bolt-reader.js';
-import type { Applied } from './etcd-log.js';
-import { Fields } from './fields.js';
-import type { FileWindow } from './file-window.js';
-import { KeyHistory } from './key-history.js';
-import { revisionIn } from './key-rows.js';
 
 /** Number of rows that are read between two pauses. */
 const SLICE_ROWS = 1024;
@@ -45,9 +46,9 @@ export class EtcdDatabase {
       throw new EtcdFileError('it is a bbolt file, but not a database of etcd');
     this.#file = file;
     this.#bolt = bolt;
-    this.#history = new KeyHistory(file);
+    this.#history = new KeyHistory(file, COMMAND_BYTES_MAX);
     this.#leases = readLeases(bolt);
-    this.#auth = readAuth(bolt);
+    this.#auth = readAuth(bolt, LOCKED_HASH);
     this.members = 0;
     for (const _ of bolt.rows('members')) this.members++;
     this.isCorrupt = [...bolt.rows('alarm')].some(({ key }) => key.endsWith(CORRUPT_FIELD));

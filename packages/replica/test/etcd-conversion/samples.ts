@@ -1,12 +1,13 @@
 /** Seeded stores, and their files in etcd's format. */
+
+import { META } from '@quorate/etcd-files/bolt-format';
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { SIXTH_VERSION, Store } from '@quorate/store';
 import { apply, del, put, txn } from '@quorate/testkit/common/store';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { Directory } from '../../src/core/members/directory.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
-import { META } from '../../src/etcd/bolt-format.js';
-import { etcdDatabaseOf } from '../../src/etcd/to-etcd.js';
+import { etcdDatabaseOf } from '../../src/etcd-conversion/to-etcd.js';
 
 export const IDS = { clusterId: 7, memberId: 8 };
 

@@ -1,4 +1,10 @@
 /** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
+
+import { writeAppendix } from '@quorate/etcd-files/appendix';
+import { authBuckets, coversKeys } from '@quorate/etcd-files/auth-rows';
+import { PAUSE, rowOf, type WrittenBucket, type WrittenRow, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { messageOf } from '@quorate/etcd-files/fields';
+import { encodeRevision, keyRowsOf } from '@quorate/etcd-files/key-rows';
 import type { FrozenStore } from '@quorate/store';
 import { sortedPlaces } from '@quorate/store/snapshot/version-order';
 import { LOCKED_HASH } from '../adapters/system/passwords.js';
@@ -6,11 +12,6 @@ import { nodePlatform } from '../adapters/system/platform.js';
 import { framedState } from '../core/state/framed-state.js';
 import type { FrozenState } from '../core/state/state-machine.js';
 import type { DirectoryIds } from '../wal/format/snapshot-header.js';
-import { writeAppendix } from './appendix.js';
-import { authBuckets, coversKeys } from './auth-rows.js';
-import { PAUSE, rowOf, type WrittenBucket, type WrittenRow, writeBolt } from './bolt-writer.js';
-import { messageOf } from './fields.js';
-import { encodeRevision, keyRowsOf } from './key-rows.js';
 
 /** Number of leases that are handled between two pauses. */
 const SLICE_LEASES = 4096;
@@ -29,7 +30,7 @@ export function* etcdDatabaseOf(ids: DirectoryIds, state: FrozenState): Generato
   const meta = marks.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
   yield* writeBolt([
     empty('alarm'),
-    ...authBuckets(store.control.auth),
+    ...authBuckets(store.control.auth, LOCKED_HASH),
     empty('cluster'),
     { name: 'key', rows: () => keyRowsOf(versions) },
     { name: 'lease', rows: () => leaseRows(leases) },
