@@ -54,7 +54,8 @@ export class Workshop {
       if (!existsSync(path.join(ROOT, 'packages', folder, 'package.json'))) continue;
       const copy = path.join(this.folder, 'packages', folder);
       for (const part of PARTS) {
-        cpSync(path.join(ROOT, 'packages', folder, part), path.join(copy, part), { recursive: true });
+        const original = path.join(ROOT, 'packages', folder, part);
+        if (existsSync(original)) cpSync(original, path.join(copy, part), { recursive: true });
       }
       link(copy, `@quorate/${folder}`);
     }
