@@ -22,6 +22,7 @@ export interface Bucket {
   list(folder: string, after: string, signal?: AbortSignal): AsyncIterable<readonly ListedFile[]>;
   /** Succeeds also if the file does not exist. */
   delete(name: string, signal?: AbortSignal): Promise<void>;
-  /** See DirectoryBucket. Only a directory needs this, because a mount can put another one at its URL. */
+  /** See DirectoryBucket. Only a directory has these two, because a mount can put another one at its URL. */
+  generation?(signal?: AbortSignal): Promise<number | undefined>;
   claim?(signal?: AbortSignal): Promise<number | undefined>;
 }

@@ -12,8 +12,8 @@ import { sortedNames } from './sorted-names.js';
 const INCOMING = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
 const SIGNS_OF_USE = [INCOMING, 'timelines'];
-/** Holds a folder whose name is a number. It tells the directory from its older copies, and from others that have had its path. */
-const GENERATION = '.generation';
+/** An empty file has this name and a number. It tells the directory from its older copies, and from others that have had its path. */
+const GENERATION = '.generation-';
 /** A temporary file of this age is left from a crash. */
 const ABANDONED_MS = 86_400_000;
 /** Codes of file systems that lack hard links, or cannot sync a directory. */
@@ -109,22 +109,25 @@ export class DirectoryBucket implements Bucket {
     this.#lastGeneration = lastGeneration;
   }
 
+  /** Returns 0 if the directory has no generation. */
+  generation(signal?: AbortSignal): Promise<number> {
+    return this.#run('reading the generation', signal, async () => Math.max(0, ...(await this.#generations())));
+  }
+
   /** Raises the generation, unless this bucket has done that in the same directory. Returns the generation. */
-  claim(signal?: AbortSignal): Promise<number> {
-    return this.#run(`writing ${GENERATION}`, signal, async () => {
+  async claim(signal?: AbortSignal): Promise<number> {
+    const { identity, numbers } = await this.#run('reading the generation', signal, async () => {
       await this.#checkRoot();
-      const folder = join(this.#root, GENERATION);
-      const [numbers, last] = [await this.#generations(), this.#lastGeneration() ?? 0];
-      const found = Math.max(0, ...numbers);
-      if (found >= Math.max(1, last) && this.#claimed === identityOf(await stat(this.#root))) return found;
-      const raised = Math.max(found, last) + 1;
-      await this.#refuseLinks(join(folder, String(raised)));
-      await makeDirectory(join(folder, String(raised)));
-      this.#claimed = identityOf(await stat(this.#root));
-      // An operator's folder may belong to another user, and does no harm.
-      for (const number of numbers) await rmdir(join(folder, String(number))).catch(() => {});
-      return raised;
+      return { identity: identityOf(await stat(this.#root)), numbers: await this.#generations() };
     });
+    const [found, last] = [Math.max(0, ...numbers), this.#lastGeneration() ?? 0];
+    if (found >= Math.max(1, last) && this.#claimed === identity) return found;
+    const raised = Math.max(found, last) + 1;
+    await this.put(GENERATION + raised, new Uint8Array(0), signal);
+    this.#claimed = identity;
+    // A lower number that stays does no harm.
+    for (const number of numbers) await this.delete(GENERATION + number, signal).catch(() => {});
+    return raised;
   }
 
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void> {
@@ -239,14 +242,15 @@ export class DirectoryBucket implements Bucket {
     const isCurrent = last === undefined || last === 0 ? isUsed : Math.max(...(await this.#generations())) >= last;
     if (isCurrent) this.#identity = identity;
     else if (this.#identity !== undefined || last !== undefined) {
-      const advice = `mount its disk, or create the folder ${last ? `${GENERATION}/${last}` : INCOMING} in it to go on there`;
+      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION}${last}` : `the folder ${INCOMING}`} in it to go on there`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
     }
   }
 
   async #generations(): Promise<number[]> {
-    const names = await ifExists(readdir(join(this.#root, GENERATION)));
-    return (names ?? []).filter((name) => /^\d{1,15}$/.test(name)).map(Number);
+    const names = (await ifExists(readdir(this.#root))) ?? [];
+    const numbers = names.filter((name) => name.startsWith(GENERATION)).map((name) => name.slice(GENERATION.length));
+    return numbers.filter((number) => /^\d{1,15}$/.test(number)).map(Number);
   }
 
   /** The members' user owns the directory, and must not be able to lead root's writes and deletions out of it. */

@@ -132,9 +132,12 @@ export class RetryingBucket implements Bucket {
     return this.#repeat((each) => this.#bucket.delete(name, each), this.#timesOfSending(0), signal);
   }
 
+  generation(signal?: AbortSignal): Promise<number | undefined> {
+    return this.#repeat(async (each) => this.#bucket.generation?.(each), this.#timesOfReading(0), signal);
+  }
+
   claim(signal?: AbortSignal): Promise<number | undefined> {
-    const send: Send<number | undefined> = async (each) => this.#bucket.claim?.(each);
-    return this.#repeat(send, this.#timesOfReading(0), signal);
+    return this.#repeat(async (each) => this.#bucket.claim?.(each), this.#timesOfReading(0), signal);
   }
 
   #timesOfSending(bytes: number): Times {

@@ -3,7 +3,7 @@
 import { readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions } from '@quorate/replica';
 import { checkRestore, restoreState } from '@quorate/replica/member/start/restore';
-import { PlaceNote } from '@quorate/replica/member/upload/place';
+import { PlaceNote } from '@quorate/replica/member/upload/place-note';
 import { isGrowing, noteLatest } from '@quorate/replica/rebuild/growth';
 import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
@@ -52,7 +52,8 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
       if (target.kind === 'time') requireSoundDates(catalog, read);
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
-      if (destination !== undefined) new PlaceNote(destination.dir, archive.bucket.url).write(0);
+      const generation = destination && (await archive.bucket.generation?.());
+      if (destination !== undefined) await new PlaceNote(destination.dir, archive.bucket.url).write({ generation });
       const isMove = made !== undefined && target.kind === 'latest';
       const found = isMove ? await noteLatest(archive, read) : [];
       if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);

@@ -9,10 +9,11 @@ import type { Attempts } from './attempts.js';
 import type { Backlog } from './backlog.js';
 import type { Keeps } from './keeps.js';
 import type { UploadLimits } from './limits.js';
+import type { PlaceNote } from './place-note.js';
 
 export interface UploadSeams {
   readonly archive: Archive;
-  readonly placeNote?: { write(generation: number): void };
+  readonly placeNote?: Pick<PlaceNote, 'seen' | 'write'>;
   readonly clock: Clock;
   readonly calendar: Calendar;
   readonly loop: EventLoop;
@@ -36,6 +37,8 @@ export interface Start {
   readonly timeline: string | undefined;
   /** The date at which the member found no trace of the cluster's timeline in the prefix. */
   missedMs?: number | undefined;
+  /** True once the member has found the timeline shorter than a leader had left it. */
+  wasShort?: boolean;
 }
 
 /** The context of a member. */

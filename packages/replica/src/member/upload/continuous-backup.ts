@@ -62,6 +62,8 @@ export class ContinuousBackup {
   #sent = { text: '', atMs: Number.NEGATIVE_INFINITY };
   /** Reading of the clock when this member last told the present leader its `keepMs`. */
   #repliedMs = Number.NEGATIVE_INFINITY;
+  /** Reading of the clock when the progress was last noted in the data directory. */
+  #notedMs = Number.NEGATIVE_INFINITY;
   #lookedIndex = 0;
   #isStopping = false;
   #finished: (() => void) | undefined;
@@ -215,9 +217,18 @@ export class ContinuousBackup {
     if (this.#uploader !== undefined) this.#send(progress);
     // A follower leaves the leader's findings to the leader's log.
     this.#announcer.look(this.#uploader === undefined ? (this.#ownFinding ?? NOTHING) : progress);
-    if (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) this.#finished?.();
+    this.#note(progress, (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) ? this.#finished : undefined);
     this.#timer.start(this.#pauseMs(progress));
     this.#lookedIndex = replica.state.appliedIndex;
+  }
+
+  /** Notes the progress from time to time, and before `finished` is called. */
+  #note({ timeline, uploadedIndex }: Progress, finished: (() => void) | undefined): void {
+    const { placeNote, clock, limits } = this.#context;
+    if (placeNote === undefined) return finished?.();
+    if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#notedMs < limits.progressMs)) return;
+    this.#notedMs = clock.nowMs();
+    void placeNote.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex }).then(finished);
   }
 
   #pauseMs({ state }: Progress): number {

@@ -9,7 +9,7 @@ import { reasonOf } from './attempts.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
-import { PlaceNote } from './place.js';
+import { PlaceNote } from './place-note.js';
 
 type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
@@ -26,7 +26,8 @@ export async function prepareBackup(
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
     const place = replica?.state.directory.places.find(({ url }) => url === destination);
-    return place === undefined ? placeNote.generation : Math.max(place.generation, placeNote.generation ?? 0);
+    const { generation } = placeNote.seen;
+    return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
   };
   const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
     throw invalidArgument(`backup: ${reasonOf(error)}`);

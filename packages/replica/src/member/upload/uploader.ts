@@ -345,6 +345,7 @@ export class Uploader {
     if (next.kind === 'fork') return await this.#branch(record);
     this.#foundIndex = next.foundIndex;
     if (next.foundIndex === 0) await disownChildren(context, record);
+    else if (next.foundIndex < this.#knownIndex(record)) context.start.wasShort = true;
     if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
     if (next.kind === 'unread') return this.#loseBase(undefined);
@@ -361,6 +362,12 @@ export class Uploader {
     this.#loseBase(
       isLost ? 'the files of the previous leader are missing: do all members reach the same place?' : next.gap,
     );
+  }
+
+  /** The index up to which this member knows the timeline to be uploaded, also from before its start. */
+  #knownIndex({ id }: TimelineRecord): number {
+    const { timeline, uploadedIndex = 0 } = this.#context.placeNote?.seen ?? {};
+    return Math.max(this.#uploadedIndex, timeline === id ? uploadedIndex : 0);
   }
 
   async #refuse(problem: string): Promise<void> {

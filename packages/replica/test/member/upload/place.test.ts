@@ -1,6 +1,6 @@
 /** Tests a member that starts while the disk of its backup is not mounted. */
 import assert from 'node:assert/strict';
-import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -24,12 +24,12 @@ function machine(t: TestContext) {
       const status = () => member.cluster.status().backup;
       const isOk = async () => {
         await waitUntil(() => status()?.state === 'ok', 'ok');
-        await waitUntil(() => readdirSync(at(place)).includes('.generation'));
+        await waitUntil(() => readdirSync(at(place)).some((file) => file.startsWith('.generation-')));
         await member.kv.put('a', 'b');
         await waitUntil(() => status()?.pendingMs === 0);
       };
       const fails = (problem: RegExp) => waitUntil(() => problem.test(status()?.problem ?? ''), String(problem));
-      return { member, isOk, fails };
+      return { member, isOk, fails, status };
     },
     swap: () => {
       renameSync(at('point'), at('hidden'));
@@ -39,7 +39,7 @@ function machine(t: TestContext) {
   };
 }
 
-const BARE = /mount its disk, or create the folder \.generation\/1 in it/;
+const BARE = /mount its disk, or create the empty file \.generation-1 in it/;
 
 test('a member writes nothing into a bare mount point, and goes on once the disk is there', async (t) => {
   const { point, start, swap } = machine(t);
@@ -79,14 +79,14 @@ test('the files in a mount point do not pass for the backup once the disk has be
   await unmounted.isOk();
   await unmounted.member.close();
   swap();
-  mkdirSync(path.join(point, '.generation/1'), { recursive: true });
+  writeFileSync(path.join(point, '.generation-1'), '');
   const mounted = await start('data');
   await mounted.isOk();
   await mounted.member.close();
   swap();
   const again = await start('data');
-  await again.fails(/create the folder \.generation\/2 in it/);
-  mkdirSync(path.join(point, '.generation/2'));
+  await again.fails(/create the empty file \.generation-2 in it/);
+  writeFileSync(path.join(point, '.generation-2'), '');
   await again.isOk();
 });
 
@@ -102,7 +102,7 @@ for (const clusterVersionMax of [6, 7]) {
     await second.isOk();
     await second.member.close();
     swap();
-    await (await start('data', 'point', { clusterVersionMax })).fails(/\.generation\/2/);
+    await (await start('data', 'point', { clusterVersionMax })).fails(/\.generation-2/);
   });
 }
 
@@ -125,4 +125,17 @@ test('a new URL needs no preparation', async (t) => {
   await first.isOk();
   await first.member.close();
   await (await start('data', 'elsewhere')).isOk();
+});
+
+test('a copy that was made while the member ran brings a warning after a restart', async (t) => {
+  const { point, start, swap } = machine(t);
+  const first = await start('data');
+  await first.isOk();
+  cpSync(point, path.join(point, '../other'), { recursive: true });
+  await first.isOk();
+  await first.member.close();
+  swap();
+  const second = await start('data');
+  await second.isOk();
+  assert.match(second.status()?.warning ?? '', /may write to an older copy/);
 });

@@ -1,0 +1,56 @@
+/**
+ * A member's own note of what it has seen at the backup's URL. After a restart, it shows if another place with an older backup is there. The
+ * note is not synced, because its loss only weakens that check.
+ */
+import { readFileSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import path from 'node:path';
+import { isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+
+const FILE = 'backup-place';
+
+export interface Seen {
+  /** Stands in for the replicated generation below cluster version 7, and after a restore. 0 says only that the directory was used. */
+  readonly generation?: number | undefined;
+  readonly timeline?: string | undefined;
+  readonly uploadedIndex?: number | undefined;
+}
+
+type Noted = Seen & { readonly url: string };
+
+const NOTED: Shape<Noted> = { url: isText, generation: [isInteger], timeline: [isText], uploadedIndex: [isInteger] };
+
+export class PlaceNote {
+  readonly #file: string;
+  #noted: Noted;
+  #saved: Promise<void> = Promise.resolve();
+
+  constructor(dataDirectory: string, url: string) {
+    this.#file = path.join(dataDirectory, FILE);
+    this.#noted = { url: url.replace(/\/+$/, '') };
+    try {
+      const stored = shaped(readFileSync(this.#file), NOTED);
+      if (stored?.url === this.#noted.url) this.#noted = stored;
+    } catch {
+      // The member has seen no backup yet.
+    }
+  }
+
+  get seen(): Seen {
+    return this.#noted;
+  }
+
+  /** Never rejects, because a full data disk must not stop the backup. */
+  write(seen: Seen): Promise<void> {
+    const before = JSON.stringify(this.#noted);
+    this.#noted = { ...this.#noted, ...seen };
+    const text = JSON.stringify(this.#noted);
+    if (text !== before) this.#saved = this.#saved.then(() => this.#save(text)).catch(() => {});
+    return this.#saved;
+  }
+
+  async #save(text: string): Promise<void> {
+    await writeFile(`${this.#file}.tmp`, text, { mode: 0o600 });
+    await rename(`${this.#file}.tmp`, this.#file);
+  }
+}
