@@ -69,7 +69,7 @@ const RATE_LIMIT: Table<RateLimitOptions> = {
   algorithm: checks.oneOf('sliding-window', 'token-bucket'),
 };
 
-const CHECKS = new WeakMap<BasicStore, LimitChecks>();
+const CHECKS = new WeakMap<BasicStore, { readonly slots: LimitChecks; readonly tokens: LimitChecks }>();
 
 export async function rateLimit(store: BasicStore, name: string, options: RateLimitOptions): Promise<RateLimitResult> {
   const { count: given, perMs, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
@@ -80,13 +80,17 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const isBucket = algorithm === 'token-bucket';
   let there = CHECKS.get(store);
   if (there === undefined) {
-    there = new LimitChecks(BasicStore.writesOf(store), store.clock);
+    const writes = BasicStore.writesOf(store);
+    there = {
+      slots: new LimitChecks(writes, store.clock, 'TAKE_SLOT'),
+      tokens: new LimitChecks(writes, store.clock, 'TAKE_TOKEN'),
+    };
     CHECKS.set(store, there);
   }
   try {
     const answer =
-      (isBucket ? await there.takeToken({ key: `${prefix}${BUCKET}`, count, ttlMs }, call) : undefined) ??
-      (await there.takeSlot({ key: prefix, count, ttlMs }, isBucket ? left() : call).catch(unlessFull));
+      (isBucket ? await there.tokens.take({ key: `${prefix}${BUCKET}`, count, ttlMs }, call) : undefined) ??
+      (await there.slots.take({ key: prefix, count, ttlMs }, isBucket ? left() : call).catch(unlessFull));
     if (answer === undefined) return await checkHere(store, prefix, count, ttlMs, left);
     return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
   } catch (error) {

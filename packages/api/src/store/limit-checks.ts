@@ -1,14 +1,14 @@
 /**
- * Sends the checks of rate limits that the store decides (recipes/rate-limit.ts).
+ * Sends the checks of one kind of rate limit that the store decides (recipes/rate-limit.ts).
  *
- * A request costs a member several times as much as a check. While a check of a token bucket is in flight, those that follow in one turn of
- * the event loop therefore share a transaction.
+ * A request costs a member several times as much as a check. While a check is in flight, those that follow in one turn of the event loop
+ * therefore share a transaction.
  */
 import { numberIn } from '@quorate/proto/updates';
 import type { CallOptions } from '../arguments/call-options.js';
+import { ownBytes } from '../arguments/checks.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { octets } from '../common/octets.js';
 import { CALLS } from '../common/tracing.js';
 import { Extension } from './extension.js';
 import type { Writer } from './writes.js';
@@ -19,6 +19,8 @@ export interface LimitCheck {
   readonly count: number;
   readonly ttlMs: number;
 }
+
+type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
 
 /** The calls that are still allowed, or the negated milliseconds to wait. Undefined if the store lacks this kind of check. */
 type Answer = number | undefined;
@@ -35,22 +37,20 @@ const CONTAGIOUS: readonly string[] = ['no-space', 'denied', 'invalid'];
 
 export class LimitChecks {
   readonly #writes: Writer;
-  readonly #extensions: Readonly<Record<'TAKE_SLOT' | 'TAKE_TOKEN', Extension>>;
+  readonly #change: Change;
+  readonly #extension: Extension;
   #gathered = new Map<string, Gathered>();
   #inFlight = 0;
   #isFlushDue = false;
 
-  constructor(writes: Writer, clock: Clock) {
+  constructor(writes: Writer, clock: Clock, change: Change) {
     this.#writes = writes;
-    this.#extensions = { TAKE_SLOT: new Extension(clock), TAKE_TOKEN: new Extension(clock) };
+    this.#change = change;
+    this.#extension = new Extension(clock);
   }
 
-  async takeSlot(check: LimitCheck, call: CallOptions): Promise<Answer> {
-    return (await this.#send('TAKE_SLOT', [check], call))[0];
-  }
-
-  takeToken(check: LimitCheck, call: CallOptions): Promise<Answer> {
-    // A transaction puts a key only once, and the checks of one bucket keep their order.
+  take(check: LimitCheck, call: CallOptions): Promise<Answer> {
+    // A transaction puts a key only once, and the checks of one limit keep their order.
     if (this.#gathered.has(check.key)) this.#flush();
     if (call.signal !== undefined || call.deadlineMs !== undefined || CALLS.isOn) return this.#alone(check, call);
     return new Promise((resolve, reject) => {
@@ -81,7 +81,7 @@ export class LimitChecks {
   async #together(checks: readonly Gathered[]): Promise<void> {
     this.#inFlight++;
     try {
-      const answers = await this.#send('TAKE_TOKEN', checks, {});
+      const answers = await this.#send(checks, {});
       for (const [at, { resolve }] of checks.entries()) resolve(answers[at]);
     } catch (error) {
       const isOfOne = error instanceof StoreError && error.outcome !== 'unknown' && CONTAGIOUS.includes(error.kind);
@@ -95,21 +95,16 @@ export class LimitChecks {
   }
 
   async #alone(check: LimitCheck, call: CallOptions): Promise<Answer> {
-    return (await this.#send('TAKE_TOKEN', [check], call))[0];
+    return (await this.#send([check], call))[0];
   }
 
-  async #send(
-    change: 'TAKE_SLOT' | 'TAKE_TOKEN',
-    checks: readonly LimitCheck[],
-    call: CallOptions,
-  ): Promise<readonly Answer[]> {
+  async #send(checks: readonly LimitCheck[], call: CallOptions): Promise<readonly Answer[]> {
+    const change = this.#change;
     // `lease` and `ignoreLease` exclude each other, so that etcd refuses the put instead of ignoring `change`.
     const success = checks.map(({ key, count, ttlMs }) => ({
-      requestPut: { key: octets(key), value: octets(String(count)), change, ttlMs, lease: 1n, ignoreLease: true },
+      requestPut: { key: ownBytes(key), value: ownBytes(String(count)), change, ttlMs, lease: 1n, ignoreLease: true },
     }));
-    const done = await this.#extensions[change].use(() =>
-      this.#writes.run({ compare: [], success, failure: [] }, call),
-    );
+    const done = await this.#extension.use(() => this.#writes.run({ compare: [], success, failure: [] }, call));
     return (done?.results ?? []).map((one) => (one.kind === 'put' && one.value ? numberIn(one.value) : undefined));
   }
 }

@@ -68,7 +68,9 @@ test('earlier calls count against a count that was lowered or raised', async () 
 });
 
 for (const kind of STORES) {
-  test(`a token bucket is exact for callers at the same time, in ${kind.name}`, { skip: kind.skip }, async (t) => {
+  test(`limits are exact for callers at the same time, and share requests, in ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
     const opened = await kind.open();
     t.after(() => opened.close());
     const { store, other, root } = opened;
@@ -81,21 +83,40 @@ for (const kind of STORES) {
     assert.equal(count, kind.name.includes('etcd') ? 10 : 1);
     assert.ok((await store.rateLimit('app/calls', limit)).retryAfterMs > 500_000);
     assert.equal((await root.kv.range({ prefix: 'app/' })).revision, revision);
-    const names = Array.from({ length: 40 }, (_, at) => `app/${at}`);
-    const many = await Promise.all(names.map((name, at) => store.rateLimit(name, { ...limit, count: at + 1 })));
-    assert.deepEqual(
-      many.map(({ remaining }) => remaining),
-      [...names.keys()],
-    );
-    if (!kind.name.includes('etcd')) assert.ok((await root.kv.range({ prefix: 'app/' })).revision - revision <= 3);
-    if (kind.hasServer && kind.mode === 'with users') {
+    for (const algorithm of ['token-bucket', 'sliding-window'] as const) {
+      const call = (name: string, count = 10) => store.rateLimit(name, { ...limit, algorithm, count });
+      const before = (await root.kv.range({ prefix: 'app/' })).revision;
+      // The keys of every other limit lie among the slots of the limit before it.
+      const names = Array.from({ length: 20 }, (_, at) => [
+        `app/${algorithm}/${at}`,
+        `app/${algorithm}/${at}/0`,
+      ]).flat();
+      const many = await Promise.all(names.map((name, at) => call(name, at + 1)));
+      assert.deepEqual(
+        many.map(({ remaining }) => remaining),
+        [...names.keys()],
+      );
+      if (!kind.name.includes('etcd')) assert.ok((await root.kv.range({ prefix: 'app/' })).revision - before <= 3);
+      const again = await Promise.all(
+        names
+          .slice(0, 3)
+          .toReversed()
+          .map((name, at) => call(name, 3 - at)),
+      );
+      assert.deepEqual(
+        again.map(({ allowed }) => allowed),
+        [true, true, false],
+      );
+      if (!kind.hasServer || kind.mode !== 'with users') continue;
       const mixed = await Promise.allSettled(
-        ['app/a', 'app/b', 'theirs', 'app/c'].map((name) => store.rateLimit(name, limit)),
+        ['a', 'b', '', 'c'].map((name) => call(name ? `app/${algorithm}/${name}` : 'theirs')),
       );
       assert.deepEqual(
         mixed.map((one) => (one.status === 'fulfilled' ? one.value.remaining : one.reason.code)),
         [9, 9, 'permission-denied', 9],
       );
+    }
+    if (kind.hasServer && kind.mode === 'with users') {
       await root.rateLimit('others', { ...limit, count: 1 });
       await assert.rejects(store.rateLimit('others', { ...limit, count: 1 }), { code: 'permission-denied' });
     }
