@@ -18,7 +18,7 @@ import { textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
 import type { KeyValue } from '../store/backend.js';
-import { BasicStore } from '../store/basic-store.js';
+import type { BasicStore } from '../store/basic-store.js';
 import { LimitChecks } from '../store/limit-checks.js';
 import { op, when } from '../store/operations.js';
 
@@ -80,10 +80,9 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   const isBucket = algorithm === 'token-bucket';
   let there = CHECKS.get(store);
   if (there === undefined) {
-    const writes = BasicStore.writesOf(store);
     there = {
-      slots: new LimitChecks(writes, store.clock, 'TAKE_SLOT'),
-      tokens: new LimitChecks(writes, store.clock, 'TAKE_TOKEN'),
+      slots: new LimitChecks(store, 'TAKE_SLOT'),
+      tokens: new LimitChecks(store, 'TAKE_TOKEN'),
     };
     CHECKS.set(store, there);
   }
