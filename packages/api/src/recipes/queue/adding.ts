@@ -21,6 +21,8 @@ export interface Addition {
   readonly success: readonly Operation[];
   /** True if the write must not look for a receipt with the job's id. */
   readonly ignoresReceipt?: true;
+  /** True if the job's caller may repeat it apart from the others in its write. Otherwise the first job's receipt stands for all. */
+  readonly hasOwnCaller?: true;
 }
 
 /** The result of adding a job. */
@@ -67,6 +69,25 @@ export async function addJob(
   return result as AddResult;
 }
 
+/** Adds the jobs of several callers, with random ids, in one transaction. Each caller gets an error that names its own job. */
+export async function addGathered(
+  store: BasicStore,
+  keys: QueueKeys,
+  jobs: readonly Addition[],
+): Promise<readonly (AddResult | Promise<AddResult>)[]> {
+  try {
+    return await addJobs(
+      store,
+      keys,
+      jobs.map((job) => ({ ...job, hasOwnCaller: true })),
+      {},
+    );
+  } catch (error) {
+    if (!(error instanceof StoreError) || error.outcome !== 'unknown') throw error;
+    return jobs.map((job) => Promise.reject(inDoubt([job], error)));
+  }
+}
+
 /** Adds jobs with different ids in one transaction. Unlike commit(), the write leaves the store's reserve to workers. */
 export async function addJobs(
   store: BasicStore,
@@ -105,12 +126,13 @@ async function write(
       return { compare, success, failure: isRepeated ? homes.map((key) => op.get(key)) : [] };
     });
   const random = jobs.filter(({ token }) => token === undefined);
-  const id = random[0]?.id;
-  if (id === undefined) return await certain(store, call, (bounds, again) => send(store, namedParts(again), bounds));
-  const [receipts, receipt] = [Receipts.of(store, keys.name), keys.receipt(id)];
+  const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
+  if (ids.length === 0) return await certain(store, call, (bounds, again) => send(store, namedParts(again), bounds));
+  const [receipts, names] = [Receipts.of(store, keys.name), ids.map((id) => keys.receipt(id))];
+  const compare = [names[0] as string, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
   const withReceipt = (): Promise<Certain<readonly PartResult[]>> => {
-    const success = [...random.flatMap((job) => job.success), ...receipts.writing(receipt)];
-    const last = { compare: [when.absent(receipt), when.absent(keys.of('jobs', id))], success, failure: [] };
+    const success = [...random.flatMap((job) => job.success), ...receipts.writing(names)];
+    const last = { compare, success, failure: [] };
     const limited = whileKept(store);
     return certain(store, call, (bounds, again) =>
       send(store, [...namedParts(again), last], again ? limited(bounds) : bounds),
@@ -121,7 +143,7 @@ async function write(
     receipts.loseLease();
     return withReceipt();
   });
-  if (written.doubt === undefined) receipts.confirm(receipt, written.result.at(-1)?.results.at(-1));
+  if (written.doubt === undefined) receipts.confirm(names, written.result.at(-1)?.results.at(-1));
   return written;
 }
 

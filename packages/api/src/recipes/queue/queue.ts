@@ -11,6 +11,7 @@ import { checks } from '../../arguments/kinds.js';
 import { shown, textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
+import { Gatherer, mayShare } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
 import { showCallers } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
@@ -20,7 +21,7 @@ import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { certain } from '../retry.js';
-import { type Addition, type AddResult, addJob, isUnused, newToken } from './adding.js';
+import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken } from './adding.js';
 import { addInBatches } from './batches.js';
 import { delaying, memoryOf, unranking } from './claims.js';
 import {
@@ -49,6 +50,7 @@ import {
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
+import { Receipts } from './receipts.js';
 import { queueBelow, register, unregistering } from './registry.js';
 import { work } from './worker.js';
 
@@ -68,9 +70,24 @@ export interface JobsOptions extends CallOptions {
 const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf(...JOB_STATES) };
 
 const HOUR_MS = 3_600_000;
+/** Most calls of add() in one transaction. Each takes up to five of the 128 operations that etcd allows. */
+const GATHERED_MAX = 16;
+/** Longest JSON of a job that shares a transaction. */
+const GATHERED_CHARS_MAX = 8192;
+
+/** A call of add() whose value is checked. */
+interface Given {
+  readonly json: string;
+  readonly options: NewJobOptions;
+}
 
 function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
   return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
+}
+
+/** The jobs of one transaction start in the order of their ids. */
+function orderedIds(count: number): readonly string[] {
+  return Array.from({ length: count }, () => crypto.randomUUID()).sort();
 }
 
 export class Queue<Type> {
@@ -81,6 +98,7 @@ export class Queue<Type> {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #queue: WorkedQueue<Type>;
+  #gatherer: Gatherer<Given, AddResult> | undefined;
 
   /** Created by Store.queue(). */
   constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
@@ -108,10 +126,18 @@ export class Queue<Type> {
   async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
     const taken = checks.optionsOf('add', options, ADD);
     const json = this.#encode('the value', value);
-    const text = typeof json === 'string' ? json : await json;
-    const job = this.#additionOf(text, taken);
-    const named = (): Addition => this.#additionOf(text, { ...taken, id: job.id });
-    return await addJob(this.#store, this.#keys, job, named, boundsOf(taken));
+    const given = { json: typeof json === 'string' ? json : await json, options: taken };
+    if (
+      taken.id !== undefined ||
+      given.json.length > GATHERED_CHARS_MAX ||
+      !mayShare(taken) ||
+      Receipts.of(this.#store, this.#keys.name).areDenied
+    ) {
+      this.#gatherer?.flush();
+      return await this.#addOne(given);
+    }
+    this.#gatherer ??= new Gatherer((all) => this.#addAll(all), GATHERED_MAX, this.#store.draining);
+    return await this.#gatherer.add(given);
   }
 
   /**
@@ -122,13 +148,13 @@ export class Queue<Type> {
     const call = checks.optionsOf('addMany', options, CALL);
     if (!Array.isArray(jobs)) throw checks.wrong('jobs', jobs, 'a list of jobs, each as { value, ...options }');
     const taken = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB));
-    // The jobs of one transaction start in the order of their ids.
-    const randomIds = taken.map(() => crypto.randomUUID()).toSorted();
+    const randomIds = orderedIds(taken.length);
     const additions: Addition[] = [];
     for (const [index, { value, ...settings }] of taken.entries()) {
       const json = await this.#encode(`the value of jobs[${index}]`, value as Type);
       additions.push(this.#additionOf(json, settings, randomIds[index]));
     }
+    this.#gatherer?.flush();
     return await addInBatches(this.#store, this.#keys, additions, call);
   }
 
@@ -261,6 +287,19 @@ export class Queue<Type> {
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
     });
+  }
+
+  #addOne({ json, options }: Given): Promise<AddResult> {
+    const job = this.#additionOf(json, options);
+    const named = (): Addition => this.#additionOf(json, { ...options, id: job.id });
+    return addJob(this.#store, this.#keys, job, named, boundsOf(options));
+  }
+
+  async #addAll(all: readonly Given[]): Promise<readonly (AddResult | Promise<AddResult>)[]> {
+    if (all.length === 1) return [await this.#addOne(all[0] as Given)];
+    const ids = orderedIds(all.length);
+    const jobs = all.map(({ json, options }, at) => this.#additionOf(json, options, ids[at]));
+    return await addGathered(this.#store, this.#keys, jobs);
   }
 
   /** Returns a value's JSON, at once unless a schema must check it. */

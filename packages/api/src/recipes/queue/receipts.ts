@@ -13,8 +13,8 @@ import { firstOf } from '../results.js';
 
 /** Shortest life in milliseconds of a receipt that is not deleted. The longest is twice as long. */
 const KEPT_MS = 300_000;
-/** Most receipts that one write deletes. With more than one, the receipts of a burst go too. */
-const DELETED_MAX = 4;
+/** Most receipts that one write deletes beyond the number that it writes. The receipts of a burst thus go too. */
+const DELETED_EXTRA = 3;
 
 const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queues: Map<string, Receipts> }>();
 
@@ -46,18 +46,20 @@ export class Receipts {
     return receipts;
   }
 
-  /** Returns the operations that write a receipt. */
-  writing(key: string): readonly Operation[] {
-    const deletions = this.#spent.splice(-DELETED_MAX).map((spent) => op.delete(spent));
-    if (this.#lease !== undefined) return [...deletions, op.put(key, '', { lease: this.#lease })];
-    return [...deletions, op.put(key, '', { ttlMs: 2 * KEPT_MS }), op.get(key)];
+  /** Returns the operations that write receipts. */
+  writing(keys: readonly string[]): readonly Operation[] {
+    const lease = this.#lease;
+    const operations = this.#spent.splice(-keys.length - DELETED_EXTRA).map((spent) => op.delete(spent));
+    for (const key of keys) operations.push(op.put(key, '', lease === undefined ? { ttlMs: 2 * KEPT_MS } : { lease }));
+    if (lease === undefined) operations.push(op.get(keys[0] as string));
+    return operations;
   }
 
   /** Reports that a write was answered at its first attempt. `last` is the result of the last operation of writing(). */
-  confirm(key: string, last: OperationResult | undefined): void {
+  confirm(keys: readonly string[], last: OperationResult | undefined): void {
     // The first receipt stays, because its lease would end with it.
-    if (this.#lease === undefined) this.#lease = firstOf(last)?.lease;
-    else this.#spent.push(key);
+    this.#spent.push(...(this.#lease === undefined ? keys.slice(1) : keys));
+    this.#lease ??= firstOf(last)?.lease;
   }
 
   /** Reports that the store does not know the shared lease. */

@@ -39,6 +39,22 @@ test('add() goes on after the lease of its receipts is gone', async () => {
   await store.close();
 });
 
+test('calls of add() that wait for each other are written before the store closes, and leave few receipts', async (t) => {
+  const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
+  let store = await open({ dir });
+  t.after(async () => {
+    await store.close();
+    rmSync(dir, { recursive: true, force: true });
+  });
+  const queue = store.queue('q');
+  const addTen = () => Promise.all(Array.from({ length: 10 }, (_, value) => queue.add(value)));
+  for (let round = 0; round < 9; round += 1) await addTen();
+  await Promise.all([addTen(), store.close()]);
+  store = await open({ dir });
+  assert.equal((await store.queue('q').counts()).waiting, 100);
+  assert.ok((await store.kv.range({ prefix: 'q/.queue/added/' })).count <= 11);
+});
+
 test('the id of a finished job is forgotten while the store is closed', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-queue-'));
   let store = await open({ dir });

@@ -75,6 +75,39 @@ test('a job with a random id runs once, although it is done before add() or its 
   assert.deepEqual(runs, ['first', 'plain', 'with a shared lease', 'plain', 'in doubt', 'plain']);
 });
 
+test('calls of add() that share a write keep their order, and each can be repeated by its own id', async (t) => {
+  const store = testStore();
+  const [faults, queue] = [faultsOf(t, store), store.queue<number>('q')];
+  const values = Array.from({ length: 40 }, (_, value) => value);
+  const before = (await store.kv.put('a', '')).revision;
+  await Promise.all(values.map((value) => queue.add(value, value === 30 ? { id: 'named' } : {})));
+  assert.ok((await store.kv.put('a', '')).revision - before < 10);
+  const runs: number[] = [];
+  void store
+    .another()
+    .queue<number>('q')
+    .work(({ value }) => runs.push(value));
+  await store.clock.advance(10);
+  assert.deepEqual(runs.splice(0), values);
+  const addThree = async (beforeLoss: () => unknown): Promise<string[]> => {
+    const calls = [0, 1, 2].map((value) => queue.add(value).then(() => 'added', String));
+    // The first call is on its way, and the others wait for each other.
+    faults.beforeLoss = beforeLoss;
+    return await Promise.all(calls);
+  };
+  assert.deepEqual(await addThree(() => store.clock.advance(10)), ['added', 'added', 'added']);
+  const [, ...messages] = await addThree(() => (faults.isAway = true));
+  faults.isAway = false;
+  await queue.add(3);
+  await store.clock.advance(10);
+  for (const message of messages) {
+    const id = /with the id '(.*)'/.exec(message)?.[1] ?? assert.fail(message);
+    assert.deepEqual(await queue.add(-1, { id }), { id, added: false });
+  }
+  assert.notEqual(messages[0], messages[1]);
+  assert.deepEqual(runs, [0, 1, 2, 0, 1, 2, 3]);
+});
+
 test('add() does not repeat a job with a random id once its receipt may have expired', async (t) => {
   const store = testStore();
   let runs = 0;
