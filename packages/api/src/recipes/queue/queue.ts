@@ -87,7 +87,7 @@ function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
 
 /** The jobs of one transaction start in the order of their ids. */
 function orderedIds(count: number): readonly string[] {
-  return Array.from({ length: count }, () => crypto.randomUUID()).sort();
+  return Array.from({ length: count }, () => crypto.randomUUID()).toSorted();
 }
 
 export class Queue<Type> {
