@@ -2,6 +2,7 @@
  * Checks the layout of the sources:
  * - A package's folders have a fixed order. A folder may import only from earlier folders.
  * - A package imports only the packages that its package.json names, and pure folders import no side effects.
+ * - Code outside `replica` imports it only through the entry points in its package.json.
  * - There are no import cycles, not even through type-only imports.
  * - No folder or package is so large that it hides the design.
  */
@@ -127,6 +128,19 @@ function* manifestProblems(name: string): Generator<string> {
   }
 }
 
+function* entryProblems(files: readonly string[]): Generator<string> {
+  const { name, exports } = JSON.parse(read('packages/replica/package.json')) as { name: string; exports: object };
+  const entries = Object.keys(exports).map((entry) => path.posix.join(name, entry));
+  const outside = files.filter((file) => !file.startsWith('packages/replica/'));
+  for (const { file, specifier, target } of outside.flatMap(importsOf)) {
+    // A relative path may lead there from the source or from the compiled file.
+    const isReplica = target === name || specifier.includes('/replica/');
+    if (isReplica && !entries.includes(specifier)) {
+      yield `${file}: ${specifier} is no entry point of replica; export the name from one of ${entries.join(', ')}`;
+    }
+  }
+}
+
 /** Finds import cycles by following each file's imports. */
 function* cycles(files: readonly string[]): Generator<string> {
   const unvisited = new Set(files);
@@ -169,6 +183,8 @@ export function* layoutProblems(): Generator<string> {
     yield* orderProblems(name);
     yield* manifestProblems(name);
   }
-  yield* cycles(['packages', 'tools', 'bench'].flatMap(sources));
+  const files = ['packages', 'tools', 'bench'].flatMap(sources);
+  yield* entryProblems(files);
+  yield* cycles(files);
   yield* sizeProblems();
 }

@@ -1,6 +1,5 @@
 /** Parts of a member for this repository's own packages, benchmarks and tests. They may change in every release. */
 
-export { isHeldByKernel } from './adapters/system/kernel-lock.js';
 export { idsOf, restoredToken, type StaticIds } from './adapters/system/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/system/passwords.js';
 export { nodePlatform } from './adapters/system/platform.js';

@@ -50,9 +50,9 @@ export {
   type WorkloadOptions,
   waitUntil,
 } from '@quorate/testkit';
-/** @deprecated Import these from `@quorate/replica/virtual/memory-disk`. */
+/** @deprecated Import these from `@quorate/replica/internal`. */
 export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from '../src/virtual/memory-disk.js';
-/** @deprecated Import these from `@quorate/replica/virtual/memory-network`. */
+/** @deprecated Import these from `@quorate/replica/internal`. */
 export {
   type ChannelFaults,
   MemoryEndpoint,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Run, type ScheduleOptions, StoreError } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
-import { TestProcess } from '@quorate/replica/embedded/test-process';
+import { TestProcess } from '@quorate/replica/serving';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { openMember, STORES } from '../stores.js';

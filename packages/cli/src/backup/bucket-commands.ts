@@ -13,9 +13,7 @@ import {
   type Timeline,
   withoutTimelines,
 } from '@quorate/archive';
-import { parsing } from '@quorate/replica/rebuild/read-full';
-import { currentTimeline } from '@quorate/replica/rebuild/rebuild';
-import { verify } from '@quorate/replica/rebuild/verify';
+import { currentTimeline, parsing, verify } from '@quorate/replica/backups';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';

@@ -2,11 +2,17 @@
 
 import { readCatalog, type Target } from '@quorate/archive';
 import { QuorateError, type RestoreOptions } from '@quorate/replica';
-import { checkRestore, restoreState } from '@quorate/replica/member/start/restore';
-import { PlaceNote } from '@quorate/replica/member/upload/place-note';
-import { isGrowing, noteLatest } from '@quorate/replica/rebuild/growth';
-import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
-import { type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
+import {
+  branchingDirectory,
+  checkRestore,
+  isGrowing,
+  noteLatest,
+  PlaceNote,
+  type Rebuilt,
+  rebuild,
+  renew,
+  restoreState,
+} from '@quorate/replica/backups';
 import { memberIdText } from '@quorate/server/common/member-id';
 import type { Config } from '@quorate/server/config/settings';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';

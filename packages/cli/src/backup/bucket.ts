@@ -7,7 +7,7 @@ import {
   type Catalog,
   openArchive,
 } from '@quorate/archive';
-import type { Rebuilt } from '@quorate/replica/rebuild/rebuild';
+import type { Rebuilt } from '@quorate/replica/backups';
 import { AHEAD_MS_MAX } from '@quorate/server/common/moments';
 import {
   type BackupConfig,

@@ -8,12 +8,9 @@ import {
   restore,
   type SnapshotSummary,
 } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { etcdDatabaseIn, openEtcdBackup } from '@quorate/replica/etcd-conversion/etcd-backup';
-import { restoreConverted } from '@quorate/replica/member/start/restore';
-import { WalError } from '@quorate/replica/wal/format/errors';
-import type { SnapshotHeader } from '@quorate/replica/wal/format/snapshot-header';
-import { SnapshotUnframer } from '@quorate/replica/wal/format/snapshot-stream';
+import { etcdDatabaseIn, openEtcdBackup, restoreConverted } from '@quorate/replica/backups';
+import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/replica/formats';
+import { nodePlatform } from '@quorate/replica/machine';
 import { packingOf } from '@quorate/server/config/text-file';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type Progress, withProgress } from '../common/progress.js';

@@ -6,7 +6,7 @@
  */
 import { randomUUID } from 'node:crypto';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
-import { restoredToken, type StaticIds } from '@quorate/replica/adapters/system/member-ids';
+import { restoredToken, type StaticIds } from '@quorate/replica/starting';
 import { parseInitialCluster } from '@quorate/server/config/urls';
 import { CliFailure, EXIT } from '../common/io.js';
 

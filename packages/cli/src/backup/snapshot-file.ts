@@ -10,7 +10,7 @@ import path from 'node:path';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { DIGEST_BYTES } from '@quorate/etcd-files/seal';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
-import { openEtcdBackup } from '@quorate/replica/etcd-conversion/etcd-backup';
+import { openEtcdBackup } from '@quorate/replica/backups';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */

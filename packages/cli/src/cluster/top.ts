@@ -1,7 +1,7 @@
 /** `quorate top`: shows who loads the cluster. */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import type { LoadAmounts } from '@quorate/replica/member/reports/traffic-report';
+import type { LoadAmounts } from '@quorate/replica/serving';
 import { printable } from '@quorate/server/common/printable';
 import type { ClusterLoad } from '@quorate/server/traffic/cluster-load';
 import { CliFailure, EXIT, print, table } from '../common/io.js';

@@ -4,7 +4,7 @@
  */
 import { existsSync, openSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/adapters/system/kernel-lock';
+import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
 import { printable } from '@quorate/server/common/printable';
 import { HOST_SOCKET, socketEndpoint } from '@quorate/server/common/shared-socket';
 import { CliFailure, EXIT } from '../common/io.js';

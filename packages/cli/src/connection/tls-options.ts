@@ -9,7 +9,7 @@ import type * as nodeTls from 'node:tls';
 import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
 import { unreadable } from '@quorate/api/common/unreadable';
 import type { TlsOptions } from '@quorate/client';
-import { readRevocations, revocationIdOf } from '@quorate/replica/adapters/tls/revocations';
+import { readRevocations, revocationIdOf } from '@quorate/replica/tls';
 import { meaningOf } from '@quorate/server/config/readings';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { FOLDER_FILES } from '@quorate/server/tls/plan';

@@ -1,7 +1,7 @@
 /** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
 
 import type { OpenOptions } from '@quorate/replica';
-import { BCRYPT_COSTS } from '@quorate/replica/adapters/system/passwords';
+import { BCRYPT_COSTS } from '@quorate/replica/machine';
 import { printable } from '@quorate/server/common/printable';
 import { parseAddress } from '@quorate/server/config/address';
 import { formatDurationMs, parseDurationMs } from '@quorate/server/config/duration';

@@ -6,12 +6,18 @@
  */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { FrameParser } from '@quorate/replica/adapters/tcp/framing';
-import { decodeHello, HandshakeReader, type Hello } from '@quorate/replica/adapters/tcp/handshake';
-import { TCP_LIMITS } from '@quorate/replica/adapters/tcp/limits';
-import { RAFT_CODES } from '@quorate/replica/wire/codes';
-import { decodePeerMessage, VERSIONS, type WireMessage } from '@quorate/replica/wire/index';
+import {
+  decodeHello,
+  decodePeerMessage,
+  FrameParser,
+  HandshakeReader,
+  type Hello,
+  RAFT_CODES,
+  TCP_LIMITS,
+  VERSIONS,
+  type WireMessage,
+} from '@quorate/replica/formats';
+import { nodePlatform } from '@quorate/replica/machine';
 import type { LinkState } from '@quorate/ui/protocol/playground';
 
 export const HOST = '127.0.0.1';

@@ -1,7 +1,7 @@
 /** The watches that last as long as a server's process: on its settings file, and on its main thread. */
 import { statSync } from 'node:fs';
 import path from 'node:path';
-import { WatchedFiles } from '@quorate/replica/adapters/system/watched-files';
+import { WatchedFiles } from '@quorate/replica/machine';
 import { errorFields } from '@quorate/server/common/error-fields';
 import { type Config, withDefaults } from '@quorate/server/config/settings';
 import { DURATION_MARK, logBlockedThread } from '@quorate/server/live/blocked-thread';

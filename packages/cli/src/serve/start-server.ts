@@ -1,7 +1,7 @@
 /** The library's startServer(). Unlike the programs, it leaves V8's flags alone, because the process is the application's. */
 import { isObject } from '@quorate/api/arguments/index';
 import { open, openStandalone } from '@quorate/replica';
-import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
+import { invalidArgument } from '@quorate/replica/starting';
 import type { Config } from '@quorate/server/config/settings';
 import type { EtcdOptions } from '@quorate/server/run/etcd-options';
 import { serverLog } from '@quorate/server/run/log';

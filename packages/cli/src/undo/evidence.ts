@@ -12,7 +12,7 @@ import {
 } from '@quorate/archive';
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import type { MemberStatus } from '@quorate/replica';
-import { REVISION_GAP } from '@quorate/replica/rebuild/revision-gap';
+import { REVISION_GAP } from '@quorate/replica/backups';
 import { backupOptions } from '@quorate/server/config/backup-settings';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import type { Context } from '../connection/client-command.js';

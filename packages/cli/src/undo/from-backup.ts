@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { type Catalog, readCatalog, type Target } from '@quorate/archive';
 import type { MemberStatus } from '@quorate/replica';
-import { rebuild } from '@quorate/replica/rebuild/rebuild';
+import { rebuild } from '@quorate/replica/backups';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { rangeOf, type Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';

@@ -9,7 +9,7 @@ import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
 import { DirectoryBucket } from '@quorate/archive/bucket/directory-bucket';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
-import { systemCalendar } from '@quorate/replica/adapters/system/system';
+import { systemCalendar } from '@quorate/replica/machine';
 import { waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 

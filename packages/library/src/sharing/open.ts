@@ -1,9 +1,8 @@
 /** The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller asks for it. */
 import type { Store } from '@quorate/api';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { DirectoryInUse } from '@quorate/replica/adapters/disk/directory-lock';
-import { checks } from '@quorate/replica/member/arguments/kinds';
-import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { DirectoryInUse } from '@quorate/replica/machine';
+import { checks, unusable } from '@quorate/replica/starting';
 import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';

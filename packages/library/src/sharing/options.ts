@@ -1,9 +1,13 @@
 /** Checks the options of a shared store, and compares them with the options of its host. */
 import type { ClusterOptions, OpenOptions } from '@quorate/replica';
-import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
-import { type MemberSettings, memberSettings, openOptions } from '@quorate/replica/member/arguments/options';
-import { unusable } from '@quorate/replica/member/interface/data-directory';
-import { absolute } from '@quorate/replica/member/start/open-directory';
+import {
+  absolute,
+  invalidArgument,
+  type MemberSettings,
+  memberSettings,
+  openOptions,
+  unusable,
+} from '@quorate/replica/starting';
 import type { SharedOptions } from './types.js';
 
 const NO_CLUSTER = 'a shared store belongs to no cluster; run servers, and use connect()';

@@ -8,10 +8,8 @@
  */
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
-import { makeFolder } from '@quorate/replica/adapters/disk/make-directory';
-import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/adapters/system/kernel-lock';
-import { invalidArgument } from '@quorate/replica/member/arguments/kinds';
-import { unusable } from '@quorate/replica/member/interface/data-directory';
+import { makeFolder, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
+import { invalidArgument, unusable } from '@quorate/replica/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common/shared-socket';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;

@@ -4,8 +4,8 @@
  * Clients send user names as UTF-8. The store keeps them as latin1 strings, one character per byte.
  */
 import type { Caller, ServedDoor, StoreRights } from '@quorate/replica';
-import { hashPassword } from '@quorate/replica/adapters/system/passwords';
-import { ClientGate, type ClientGateOptions } from '@quorate/replica/core/requests/client-gate';
+import { hashPassword } from '@quorate/replica/machine';
+import { ClientGate, type ClientGateOptions } from '@quorate/replica/serving';
 import { NO_AUTH } from '@quorate/store';
 import { Jwt, type JwtOptions } from './jwt.js';
 import { PasswordChecks, type Refused, type Verdict } from './password-checks.js';

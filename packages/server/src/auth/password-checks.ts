@@ -6,8 +6,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { PasswordsBusyError } from '@quorate/replica/adapters/system/password-queue';
-import { isPassword } from '@quorate/replica/adapters/system/passwords';
+import { isPassword, PasswordsBusyError } from '@quorate/replica/machine';
 import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
 

@@ -1,5 +1,5 @@
 /** Everything that a member holds for callers, over all protocols, and its limits (docs/internals/decisions/0038). */
-import { memoryThere } from '@quorate/replica/member/arguments/memory-quota';
+import { memoryThere } from '@quorate/replica/starting';
 import { Claim, type ClaimTerms, type Ledgers } from './claim.js';
 import { Pool, type Who } from './pool.js';
 import { type Lobby, Seat } from './seat.js';

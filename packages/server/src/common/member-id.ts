@@ -1,6 +1,6 @@
 /** Formats and looks up member ids. */
 import type { MemberInfo } from '@quorate/replica';
-import { memberIdText } from '@quorate/replica/core/common/member-id';
+import { memberIdText } from '@quorate/replica/serving';
 
 export { memberIdText };
 

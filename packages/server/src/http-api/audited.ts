@@ -5,7 +5,7 @@
  * handler called the member.
  */
 import type { Cluster, Kv } from '@quorate/replica';
-import { RareReports } from '@quorate/replica/adapters/system/rare-reports';
+import { RareReports } from '@quorate/replica/machine';
 import { type Audit, whoOf } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import type { Callers } from '../auth/callers.js';

@@ -11,9 +11,8 @@ import {
   type ServedDoor,
   type UserDoor,
 } from '@quorate/replica';
-import { PasswordsBusyError } from '@quorate/replica/adapters/system/passwords';
-import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
-import { clusterThrough } from '@quorate/replica/member/member-cluster';
+import { PasswordsBusyError } from '@quorate/replica/machine';
+import { type ClientGate, clusterThrough } from '@quorate/replica/serving';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { asciiHost } from '@quorate/replica/adapters/tcp/ascii-host';
+import { asciiHost } from '@quorate/replica/machine';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import onDemand from '../common/on-demand.cjs';
 import { formatAddress, parseAddress } from '../config/address.js';

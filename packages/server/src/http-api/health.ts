@@ -9,7 +9,7 @@
  * A member that is still starting is alive but not ready.
  */
 import type { Member, ReadOptions } from '@quorate/replica';
-import type { DiskHang } from '@quorate/replica/member/reports/report';
+import type { DiskHang } from '@quorate/replica/serving';
 import { text, textError } from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 

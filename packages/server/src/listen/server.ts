@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
-import { listenAtHost } from '@quorate/replica/adapters/tcp/listen';
+import { listenAtHost } from '@quorate/replica/machine';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { Budget } from '../budget/budget.js';
 import { type Address, parseAddress } from '../config/address.js';

@@ -1,5 +1,5 @@
 /** Metrics of slow requests, the disk's watch and the settings. */
-import type { DiskHang } from '@quorate/replica/member/reports/report';
+import type { DiskHang } from '@quorate/replica/serving';
 import type { MetricRow } from './scraped.js';
 
 export interface Diagnosis {

@@ -6,7 +6,7 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { type StaticCluster, staticIds } from '@quorate/replica';
-import { type Cofounder, foundersToken } from '@quorate/replica/core/boot/may-bootstrap';
+import { type Cofounder, foundersToken } from '@quorate/replica/starting';
 
 export const FOUNDERS_FILE = 'founders.json';
 

@@ -6,14 +6,14 @@
  * of @quorate/replica decides whether to create the cluster.
  */
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
-import type { BackupAnswer } from '@quorate/replica/core/boot/boot-steps';
 import {
+  type BackupAnswer,
   type BootstrapPlan,
   type Cofounder,
   type Finding,
   mayBootstrap,
   remembered,
-} from '@quorate/replica/core/boot/may-bootstrap';
+} from '@quorate/replica/starting';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';

@@ -3,8 +3,8 @@
  * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
  */
 import type { Member, ServedDoor } from '@quorate/replica';
-import { type SecondCluster, secondCluster } from '@quorate/replica/core/members/second-cluster';
-import type { TraceEventName } from '@quorate/replica/seams/trace';
+import type { TraceEventName } from '@quorate/replica/internal';
+import { type SecondCluster, secondCluster } from '@quorate/replica/starting';
 import type { Health } from '../http-api/health.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { GivingWay } from './giving-way.js';

@@ -1,8 +1,8 @@
 /** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Member } from '@quorate/replica';
-import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
-import { declareRoot } from '@quorate/replica/embedded/declared-auth';
+import type { ClientGate } from '@quorate/replica/serving';
+import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
 import { isLoopback } from '../config/address.js';
 import { declaresRoot } from '../config/root-relations.js';

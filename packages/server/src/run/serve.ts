@@ -14,8 +14,8 @@ import type {
   PeerOptions,
   ServedDoor,
 } from '@quorate/replica';
-import type { Cofounder } from '@quorate/replica/core/boot/may-bootstrap';
-import { backupReader } from '@quorate/replica/member/backup-reader';
+import { backupReader } from '@quorate/replica/backups';
+import type { Cofounder } from '@quorate/replica/starting';
 import { provenUsers } from '../auth/budget-users.js';
 import { Budget } from '../budget/budget.js';
 import { errorFields } from '../common/error-fields.js';

@@ -15,7 +15,7 @@
  * - SharedArrayBuffer for values: V8 does not count these buffers, so unreachable ones fill the memory before they are collected.
  */
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { memoryThere } from '@quorate/replica/member/arguments/memory-quota';
+import { memoryThere } from '@quorate/replica/starting';
 import { isFlagGiven } from './v8-flags.js';
 
 export const GROWTH_BYTES: number = 96 * 1024 * 1024;

@@ -1,8 +1,7 @@
 /** Measures the load of all members at the same time, and adds it up. The members exchange reports, so no leader is needed. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import type { Reports } from '@quorate/replica/member/reports/reports';
-import type { Load, LoadAmounts, LoadRequest, LoadRow } from '@quorate/replica/member/reports/traffic-report';
+import type { Load, LoadAmounts, LoadRequest, LoadRow, Reports } from '@quorate/replica/serving';
 import { SIXTH_VERSION } from '@quorate/store';
 import { addTo, LoadTable, noLoad } from './load-table.js';
 import { MEASUREMENTS_MAX, ROWS_REPORTED } from './measurements.js';

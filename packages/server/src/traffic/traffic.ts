@@ -4,10 +4,7 @@
  * A protocol asks wants() at the end of each request, and describes the request only if the result is true. A fast request thus costs two
  * comparisons while nobody measures.
  */
-import type { RequestKind } from '@quorate/replica/member/reports/log-progress';
-import type { ReportRequest, ServerReport } from '@quorate/replica/member/reports/report';
-import type { Reports } from '@quorate/replica/member/reports/reports';
-import type { Phases } from '@quorate/replica/member/reports/traffic-report';
+import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/replica/serving';
 import { type Callers, type Credentials, textOf } from '../auth/callers.js';
 import type { Config } from '../config/settings.js';
 import { Measurements } from './measurements.js';

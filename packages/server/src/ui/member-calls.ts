@@ -6,9 +6,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
-import { inDoubt } from '@quorate/replica/core/common/failure';
-import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
-import { settler } from '@quorate/replica/member/interface/member-errors';
+import { type ClientGate, inDoubt, settler } from '@quorate/replica/serving';
 import type { Session } from '@quorate/ui/protocol/session';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';

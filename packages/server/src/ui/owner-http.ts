@@ -5,8 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { kvThrough, type Member } from '@quorate/replica';
-import { COMMAND_BYTES_MAX } from '@quorate/replica/core/common/limits';
-import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { COMMAND_BYTES_MAX, ownerDoor } from '@quorate/replica/serving';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import onDemand from '../common/on-demand.cjs';
 import { VERSION_BODY } from '../common/version.js';

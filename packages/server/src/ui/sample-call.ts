@@ -1,6 +1,6 @@
 /** The call with which `quorate dev` offers sample data. */
 import type { Member } from '@quorate/replica';
-import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { ownerDoor } from '@quorate/replica/serving';
 import type { SampleCalls } from '@quorate/ui/protocol/session';
 import { type Table, write } from './common/call.js';
 import { DoorStore } from './guards/context.js';

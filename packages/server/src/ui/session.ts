@@ -1,6 +1,6 @@
 /** The calls that need no login: who the visitor is, and logging in and out. */
 import type { ServedDoor } from '@quorate/replica';
-import { settler } from '@quorate/replica/member/interface/member-errors';
+import { settler } from '@quorate/replica/serving';
 import { ROOT } from '@quorate/store';
 import type { Session, SessionCalls } from '@quorate/ui/protocol/session';
 import { type Callers, nameOf } from '../auth/callers.js';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type ClientHttp2Stream, connect } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { METHODS_BY_HTTP_PATH, type Method, SERVICES } from '@quorate/proto';
-import { inDoubt } from '@quorate/replica/core/common/failure';
+import { inDoubt } from '@quorate/replica/serving';
 import { Budget } from '@quorate/server/budget/budget';
 import { SortedLists } from '@quorate/server/etcd/common/sorted-lists';
 import { Health } from '@quorate/server/http-api/health';

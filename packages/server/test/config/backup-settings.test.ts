@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { BackupStatus } from '@quorate/replica';
-import { memberSettings } from '@quorate/replica/member/arguments/options';
-import { UPLOAD_LIMITS } from '@quorate/replica/member/upload/limits';
+import { UPLOAD_LIMITS } from '@quorate/replica/backups';
+import { memberSettings } from '@quorate/replica/starting';
 import { backupProblems, backupSummary } from '../../src/common/backup-problems.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
 import { configTable } from '../../src/config/print.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { directDoor, type Member, openStandalone, type ServedDoor } from '@quorate/replica';
-import { failure } from '@quorate/replica/core/common/failure';
+import { failure } from '@quorate/replica/serving';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { parseConfig } from '../../src/config/parse.js';

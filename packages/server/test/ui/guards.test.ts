@@ -5,7 +5,7 @@ import { connect } from 'node:net';
 import { test } from 'node:test';
 import { op, when } from '@quorate/api';
 import { directDoor, type ServedDoor } from '@quorate/replica';
-import { failure } from '@quorate/replica/core/common/failure';
+import { failure } from '@quorate/replica/serving';
 import { waitUntil } from '@quorate/testkit';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { addUsers, type PageClient, type PageStream } from '@quorate/testkit/servers/page-calls';

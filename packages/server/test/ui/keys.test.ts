@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { MemberStore } from '@quorate/replica';
-import { ownerDoor } from '@quorate/replica/member/owner-door';
+import { ownerDoor } from '@quorate/replica/serving';
 import { putOf } from '@quorate/store';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';

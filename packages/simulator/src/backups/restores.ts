@@ -8,8 +8,8 @@
  */
 import { createHash } from 'node:crypto';
 import { type Archive, ArchiveError, type Catalog, type Full, readCatalog } from '@quorate/archive';
+import { rebuild } from '@quorate/replica/backups';
 import type { StateMachine } from '@quorate/replica/internal';
-import { rebuild } from '@quorate/replica/rebuild/rebuild';
 import { rangeOf } from '@quorate/store';
 import { type ModelValue, showKeyValue, shown } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';

@@ -3,9 +3,8 @@
  * store. At random moments of the storm, and once after it, the bucket is restored as if all members had been lost (restores.ts).
  */
 import { Archive, BackupKey, MemoryBucket } from '@quorate/archive';
+import { ContinuousBackup, type UploadLimits } from '@quorate/replica/backups';
 import type { EventLoop } from '@quorate/replica/internal';
-import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
-import type { UploadLimits } from '@quorate/replica/member/upload/limits';
 import { Violation } from '../checks/violation.js';
 import { runWithGuests } from '../recipes/run.js';
 import type { Guests } from '../swarm/clients/guests.js';

@@ -1,9 +1,14 @@
 /** A test store whose processes act as a user, so that tests with a movable clock also meet the checks of permissions. */
 import assert from 'node:assert/strict';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { type TestWorld, testWorld } from '@quorate/replica/embedded/test-world';
-import { ownerDoor } from '@quorate/replica/member/owner-door';
-import { type LongWaiter, type ServedDoor, UserDoor } from '@quorate/replica/member/user-door';
+import { nodePlatform } from '@quorate/replica/machine';
+import {
+  type LongWaiter,
+  ownerDoor,
+  type ServedDoor,
+  type TestWorld,
+  testWorld,
+  UserDoor,
+} from '@quorate/replica/serving';
 import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/store';
 
 const USER = 'anna';

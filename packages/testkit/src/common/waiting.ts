@@ -3,7 +3,7 @@
  * broken.
  */
 
-import { sleep } from '@quorate/replica/adapters/system/timeouts';
+import { sleep } from '@quorate/replica/machine';
 
 /** Default timeout. It is generous, because a busy machine can slow a test down many times over. */
 export const CONDITION_TIMEOUT_MS = 30_000;

@@ -16,7 +16,7 @@
 import { mkdirSync, mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import type { MemberStatus } from '@quorate/replica/member/interface/api';
+import type { MemberStatus } from '@quorate/replica';
 import { CONDITION_TIMEOUT_MS, STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
 import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';

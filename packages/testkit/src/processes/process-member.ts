@@ -2,7 +2,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
-import type { MemberStatus } from '@quorate/replica/member/interface/api';
+import type { MemberStatus } from '@quorate/replica';
 import { waitUntil } from '../common/waiting.js';
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 

@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { sleep } from '@quorate/replica/adapters/system/timeouts';
+import { sleep } from '@quorate/replica/machine';
 import { waitUntil } from '../common/waiting.js';
 import { hasWritten, historyLines, type Operation, type OperationKind, type OperationOutcome } from './history.js';
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';

@@ -1,6 +1,6 @@
 /** Maps login failures to gRPC errors. */
 import { GRPC_CODES } from '@quorate/proto';
-import { PasswordsBusyError } from '@quorate/replica/adapters/system/passwords';
+import { PasswordsBusyError } from '@quorate/replica/machine';
 import type { Refused } from '../../auth/password-checks.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';

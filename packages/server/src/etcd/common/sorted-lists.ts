@@ -8,8 +8,8 @@
  */
 
 import type { ServedStore } from '@quorate/replica';
-import { memoryThere } from '@quorate/replica/member/arguments/memory-quota';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
+import { memoryThere } from '@quorate/replica/starting';
 import type { Operation } from '@quorate/store';
 
 /** A request that sorts at most this number of results bypasses the queue. */

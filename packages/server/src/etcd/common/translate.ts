@@ -19,9 +19,8 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from '@quorate/replica/embedded/etcd-names';
-import { updateOf } from '@quorate/replica/embedded/put-updates';
+import { nodePlatform } from '@quorate/replica/machine';
+import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS, updateOf } from '@quorate/replica/serving';
 import type {
   Compare,
   CompareResult,

@@ -1,8 +1,7 @@
 /** Executes the write of a call that may have a ticket (docs/internals/decisions/0041-client-sessions.md). */
 import { GRPC_CODES } from '@quorate/proto';
 import { type SentTicket, sessionLostMessage } from '@quorate/proto/tickets';
-import type { LongListener } from '@quorate/replica/core/requests/requests';
-import { ownStoreOf } from '@quorate/replica/member/owner-door';
+import { type LongListener, ownStoreOf } from '@quorate/replica/serving';
 import { type Command, type Response, SEVENTH_VERSION } from '@quorate/store';
 import { storeFailure, writeFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';

@@ -10,7 +10,7 @@
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { Watcher } from '@quorate/replica';
-import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
+import { randomLeaseId } from '@quorate/replica/serving';
 import {
   type Compare,
   type Key,

@@ -12,7 +12,7 @@ import type {
   LeaseTimeToLiveRequest,
   RangeRequest,
 } from '@quorate/proto';
-import type { Purpose } from '@quorate/replica/core/requests/client-gate';
+import type { Purpose } from '@quorate/replica/serving';
 import type { Demand } from '@quorate/store';
 import { nameOf } from '../../auth/callers.js';
 import { keyOf, rangeEndOf } from '../common/translate.js';

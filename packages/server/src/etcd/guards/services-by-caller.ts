@@ -8,8 +8,7 @@
  *     ClientGate -> identify the caller -> Right.before -> the caller's service -> Right.answer
  */
 import type { UserDoor } from '@quorate/replica';
-import type { ClientGate } from '@quorate/replica/core/requests/client-gate';
-import { clusterThrough } from '@quorate/replica/member/member-cluster';
+import { type ClientGate, clusterThrough } from '@quorate/replica/serving';
 import type { Demand } from '@quorate/store';
 import { ByCaller } from '../../auth/by-caller.js';
 import type { Callers } from '../../auth/callers.js';

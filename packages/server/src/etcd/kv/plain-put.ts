@@ -9,9 +9,8 @@
 import { readVarint, varintBytes } from '@quorate/common/integers';
 import type { Ticket } from '@quorate/proto/tickets';
 import type { PutWaiter } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import type { Result } from '@quorate/replica/core/common/failure';
-import { updateOf } from '@quorate/replica/embedded/put-updates';
+import { nodePlatform } from '@quorate/replica/machine';
+import { type Result, updateOf } from '@quorate/replica/serving';
 import { encodeCommand, NO_LEASE, PLAIN_PUT_HEAD, type PutOperation, type Response } from '@quorate/store';
 import { writeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';

@@ -3,7 +3,7 @@
  * are read only as the client consumes them, so large ranges and slow clients do not starve other calls of time or memory.
  */
 import type { RangeRequest, RangeStreamResponse, ResponseHeader } from '@quorate/proto';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
 import { nextSlice, type RangeWalk } from '@quorate/store';
 import type { CallContext, Duplex } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';

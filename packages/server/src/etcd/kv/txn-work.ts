@@ -1,7 +1,7 @@
 /** Refuses a transaction that scans too many keys before it enters the log. The store checks again, since earlier writes may add keys. */
 import { GRPC_CODES } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
-import { ownStoreOf } from '@quorate/replica/member/owner-door';
+import { ownStoreOf } from '@quorate/replica/serving';
 import { rangeOf, type TxnOperation } from '@quorate/store';
 import { countEntries } from '@quorate/store/read/read-view';
 import { SCANNED_KEYS_MAX, scansOf, totalWork } from '@quorate/store/write/scans';

@@ -13,7 +13,7 @@ import {
   type LeaseTimeToLiveResponse,
   SERVICES,
 } from '@quorate/proto';
-import { randomLeaseId } from '@quorate/replica/embedded/put-updates';
+import { randomLeaseId } from '@quorate/replica/serving';
 import type { LeaseId } from '@quorate/store';
 import { textOf } from '../../auth/callers.js';
 import { COSTS } from '../../budget/budget.js';

@@ -14,7 +14,7 @@
  * member submits the renewal, which is always before the leader timestamps the log entry.
  */
 
-import type { Result } from '@quorate/replica/core/common/failure';
+import type { Result } from '@quorate/replica/serving';
 import { type LeaseId, RENEWAL_SLACK_MS_MAX, type Response, renewalSlackMs } from '@quorate/store';
 import type { EtcdOwner } from '../common/owner.js';
 

@@ -17,8 +17,8 @@ import {
   type StatusResponse,
 } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
-import { failureToCatchUp } from '@quorate/replica/core/common/failure';
-import { etcdDatabaseOf } from '@quorate/replica/etcd-conversion/to-etcd';
+import { etcdDatabaseOf } from '@quorate/replica/backups';
+import { failureToCatchUp } from '@quorate/replica/serving';
 import { type Alarm, type AlarmKind, SEVENTH_VERSION, type StoreHash } from '@quorate/store';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';

@@ -1,9 +1,8 @@
 /** Describes the calls of gRPC and the JSON gateway for the log of slow requests and for `quorate top`. */
 import { INT64_BYTES, readVarint, varintBytes } from '@quorate/common/integers';
 import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import type { RequestKind } from '@quorate/replica/member/reports/log-progress';
-import type { Phases } from '@quorate/replica/member/reports/traffic-report';
+import { nodePlatform } from '@quorate/replica/machine';
+import type { Phases, RequestKind } from '@quorate/replica/serving';
 import { carriesTime, PLAIN_PUT_HEAD } from '@quorate/store';
 import { NAME_BYTES_MAX, type Sender, type Traffic } from '../../traffic/traffic.js';
 import type { CallContext } from '../common/service.js';

@@ -12,9 +12,8 @@ import {
   ServingStatus,
 } from '@quorate/grpc';
 import type { MethodKind } from '@quorate/proto';
-import type { ServedDoor } from '@quorate/replica';
-import { directDoor, type Member, type StoreRights } from '@quorate/replica';
-import { readDirectly } from '@quorate/replica/adapters/tcp/direct-reads';
+import { directDoor, type Member, type ServedDoor, type StoreRights } from '@quorate/replica';
+import { readDirectly } from '@quorate/replica/machine';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import type { Budget } from '../../budget/budget.js';
 import { Peer } from '../../listen/peer.js';

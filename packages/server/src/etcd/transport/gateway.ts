@@ -20,7 +20,7 @@ import {
   parseJson,
   TooManyPartsError,
 } from '@quorate/proto';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
 import { claimOf } from '../../listen/claims.js';
 import { encodingFailed } from '../common/errors.js';

@@ -8,8 +8,8 @@
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
 import { RangeResponse } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { nodePlatform } from '@quorate/replica/machine';
+import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, type RangeWalk, SLICE_STEPS } from '@quorate/store';
 import type { List, RpcFailure } from '../common/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';

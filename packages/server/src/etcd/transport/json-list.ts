@@ -14,7 +14,7 @@ import {
   type ResponseHeader,
   TxnResponse,
 } from '@quorate/proto';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
 import { isUnread, nextSlice, type RangeWalk, type Response } from '@quorate/store';
 import type { List } from '../common/service.js';
 import { keyValueMessage, responseOp } from '../common/translate.js';

@@ -1,5 +1,5 @@
 /** Puts the members' events into words. */
-import type { Kept } from '@quorate/replica/member/reports/journal';
+import type { Kept } from '@quorate/replica/serving';
 import type { ClusterEvent } from '@quorate/ui/protocol/cluster';
 import type { MemberEvent, Round } from './rounds.js';
 

@@ -1,6 +1,6 @@
 /** Turns a round of reports into the contents of the pages Backups, Checks and Slow requests, and into the problems that they show. */
 import type { BackupStatus, CheckStatus } from '@quorate/replica';
-import type { SlowRequest } from '@quorate/replica/member/reports/traffic-report';
+import type { SlowRequest } from '@quorate/replica/serving';
 import type { Problem } from '@quorate/ui/protocol/cluster';
 import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/protocol/operations';
 import { backupProblems } from '../../common/backup-problems.js';

@@ -5,9 +5,8 @@
  * that hangs delays a single round.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
-import type { JournalEvent, MemberReport, ReportRequest } from '@quorate/replica/member/reports/report';
-import type { Reports } from '@quorate/replica/member/reports/reports';
-import { REPORT_VERSION } from '@quorate/replica/wire/reports';
+import { REPORT_VERSION } from '@quorate/replica/formats';
+import type { JournalEvent, MemberReport, ReportRequest, Reports } from '@quorate/replica/serving';
 import type { Contact } from '@quorate/ui/protocol/cluster';
 
 export const ROUND_MS = 1000;

@@ -1,6 +1,5 @@
 /** Lists the watchers that are furthest behind, across all members. */
-import type { ReportedWatcher } from '@quorate/replica/member/reports/report';
-import { WATCHERS_MAX } from '@quorate/replica/member/reports/reports';
+import { type ReportedWatcher, WATCHERS_MAX } from '@quorate/replica/serving';
 import { EVERY_KEY_FROM } from '@quorate/store';
 import type { WatcherView } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';

@@ -1,8 +1,7 @@
 /** Builds the context of one call over its door. */
 import { onAbort, Store, systemClock } from '@quorate/api';
 import type { Cluster, ServedDoor } from '@quorate/replica';
-import { MemberBackend } from '@quorate/replica/embedded/backend';
-import { clusterThrough } from '@quorate/replica/member/member-cluster';
+import { clusterThrough, MemberBackend } from '@quorate/replica/serving';
 import type { Callers } from '../../auth/callers.js';
 import { CLUSTER_CHANGES } from '../../http-api/audited.js';
 import type { CallContext } from '../common/call.js';

@@ -3,10 +3,7 @@
  * the gate, the permissions for watches and leases, and the audit log. It also enforces read-only mode.
  */
 import { type Caller, type Result, type ServedDoor, UserDoor } from '@quorate/replica';
-import { failure } from '@quorate/replica/core/common/failure';
-import type { LongListener } from '@quorate/replica/core/requests/requests';
-import { storeError } from '@quorate/replica/member/key-value';
-import type { ServedStore } from '@quorate/replica/member/user-door';
+import { failure, type LongListener, type ServedStore, storeError } from '@quorate/replica/serving';
 import type { Command, Demand, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Release } from '../../auth/audit.js';
 import { CallError } from '../common/errors.js';

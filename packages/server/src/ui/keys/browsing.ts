@@ -1,6 +1,6 @@
 /** Runs the store's browsing functions (packages/store/src/browse) so that other requests come first. */
 import { setTimeout as rest } from 'node:timers/promises';
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
 import type { Span } from '@quorate/ui/protocol/keys';
 import type { CallContext } from '../common/call.js';

@@ -1,7 +1,7 @@
 /** The calls that change keys. Each is one transaction, which fails unless the keys are as the visitor saw them. */
 
 import { QuorateError, type Result, type StoreResponse } from '@quorate/replica';
-import { storeError } from '@quorate/replica/member/key-value';
+import { storeError } from '@quorate/replica/serving';
 import { type Compare, type Key, type Operation, putOf, type TxnResponse } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';

@@ -1,6 +1,6 @@
 /** A store for the views of records. It measures each read before it copies anything, because any client decides what is below a name. */
 import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
-import { MemberBackend } from '@quorate/replica/embedded/backend';
+import { MemberBackend } from '@quorate/replica/serving';
 import { nextSlice, type Operation } from '@quorate/store';
 import type { CallContext } from '../common/call.js';
 

@@ -1,5 +1,5 @@
 /** Runs a walk over leases or keys in slices, so that other requests run in between. */
-import { slicedWork } from '@quorate/replica/member/sliced-work';
+import { slicedWork } from '@quorate/replica/serving';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
 import type { CallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';

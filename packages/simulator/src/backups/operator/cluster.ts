@@ -1,5 +1,6 @@
 /** A small cluster whose members run the real uploader. A run has several, each on a network of its own, and they share one bucket. */
 import { Archive, type BackupKey } from '@quorate/archive';
+import { ContinuousBackup, type UploadLimits } from '@quorate/replica/backups';
 import {
   type Booted,
   boot,
@@ -16,8 +17,6 @@ import {
   walkBoot,
   writeRestoredDirectory,
 } from '@quorate/replica/internal';
-import { ContinuousBackup } from '@quorate/replica/member/upload/continuous-backup';
-import type { UploadLimits } from '@quorate/replica/member/upload/limits';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../checks/violation.js';
 import type { EventLog } from '../../world/event-log.js';

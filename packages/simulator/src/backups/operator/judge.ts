@@ -16,7 +16,7 @@ import {
   readCatalog,
   type Target,
 } from '@quorate/archive';
-import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/rebuild/rebuild';
+import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/backups';
 import { require } from '../../checks/violation.js';
 import type { Cluster, Site } from './cluster.js';
 import { contentOf, type Version } from './model.js';

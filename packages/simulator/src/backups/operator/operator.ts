@@ -1,7 +1,7 @@
 /** The things that an operator does to clusters and their bucket, on purpose or by mistake. */
 import { ArchiveError, BackupKey, deleteTimeline, planPrune, type Target } from '@quorate/archive';
+import { branchingDirectory, renew } from '@quorate/replica/backups';
 import { nodePlatform, StateMachine } from '@quorate/replica/internal';
-import { branchingDirectory, renew } from '@quorate/replica/rebuild/new-cluster';
 import type { Stream } from '../../world/random.js';
 import { Cluster, type Site } from './cluster.js';
 import { Judge } from './judge.js';

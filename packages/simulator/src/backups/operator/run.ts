@@ -3,7 +3,7 @@
  * the rules. Retention lasts seconds here, so that a run passes through several windows.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { UploadLimits } from '@quorate/replica/member/upload/limits';
+import type { UploadLimits } from '@quorate/replica/backups';
 import { require } from '../../checks/violation.js';
 import { failureOf, type RunResult } from '../../swarm/run.js';
 import { EventLog } from '../../world/event-log.js';

@@ -1,0 +1,33 @@
+/** What a protocol server needs of a running member, for this repository's own packages: doors, failures, limits and reports. */
+
+export { CHECK_INTERVAL_MS } from './core/checks/schedule.js';
+export { failure, failureToCatchUp, inDoubt, type Result } from './core/common/failure.js';
+export { COMMAND_BYTES_MAX } from './core/common/limits.js';
+export { memberIdText } from './core/common/member-id.js';
+export { AHEAD_MS_MAX } from './core/maintenance/date-entries.js';
+export { ClientGate, type ClientGateOptions, type Purpose } from './core/requests/client-gate.js';
+export type { LongListener } from './core/requests/requests.js';
+export { MemberBackend } from './embedded/backend.js';
+export { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './embedded/etcd-names.js';
+export { randomLeaseId, updateOf } from './embedded/put-updates.js';
+export { TestProcess } from './embedded/test-process.js';
+export { type TestWorld, testWorld } from './embedded/test-world.js';
+export { faultsTo } from './member/door.js';
+export { openError, settler } from './member/interface/member-errors.js';
+export { storeError } from './member/key-value.js';
+export { clusterThrough } from './member/member-cluster.js';
+export { ownerDoor, ownStoreOf } from './member/owner-door.js';
+export type { Kept } from './member/reports/journal.js';
+export type { RequestKind } from './member/reports/log-progress.js';
+export type {
+  DiskHang,
+  JournalEvent,
+  MemberReport,
+  ReportedWatcher,
+  ReportRequest,
+  ServerReport,
+} from './member/reports/report.js';
+export { Reports, WATCHERS_MAX } from './member/reports/reports.js';
+export type { Load, LoadAmounts, LoadRequest, LoadRow, Phases, SlowRequest } from './member/reports/traffic-report.js';
+export { slicedWork } from './member/sliced-work.js';
+export { type LongWaiter, type ServedDoor, type ServedStore, UserDoor } from './member/user-door.js';
