@@ -1,4 +1,4 @@
-/** Parts of a member for this repository's own packages, benchmarks and tests. They may change in every release. */
+/** The parts from which the simulator, benchmarks and tests build a member. Their declarations must compile without @types/node. */
 
 export { idsOf, restoredToken, type StaticIds } from './adapters/system/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/system/passwords.js';
