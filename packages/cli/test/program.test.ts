@@ -259,29 +259,33 @@ test('simulate runs clusters from their seeds, and its exit code says whether al
   assert.match(wrong.err, /^--runs: "many" is not a whole number from 1\nUsage: quorate simulate /);
 });
 
-const BIN = fileURLToPath(new URL('../src/bin.js', import.meta.url));
+const BIN = fileURLToPath(new URL('../../../server/dist/programs/quorate.js', import.meta.url));
 function moduleUrl(code: string): string {
   return `data:text/javascript,${encodeURIComponent(code)}`;
 }
 
-/** Runs the program with a module resolution hook that throws if the program imports a module whose name matches `unwanted`. */
+/** Runs the bundled program, and fails it if `unwanted` matches an imported module's name, or a source file that is bundled in it. */
 function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncReturns<string> {
-  const hooks = `export const resolve = (name, context, next) => {
-    if (${unwanted}.test(name)) throw new Error(name + ' is loaded');
-    return next(name, context);
+  const hooks = `import { existsSync, readFileSync } from 'node:fs';
+  export const resolve = async (name, context, next) => {
+    const resolved = await next(name, context);
+    const map = new URL(resolved.url + '.map');
+    const sources = existsSync(map) ? JSON.parse(readFileSync(map, 'utf8')).sources : [];
+    for (const one of [name, ...sources]) if (${unwanted}.test(one)) throw new Error(one + ' is loaded');
+    return resolved;
   };`;
   const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(hooks))});`;
   return spawnSync(process.execPath, ['--import', moduleUrl(register), BIN, ...argv], { encoding: 'utf8' });
 }
 
 test('--help loads no client', () => {
-  const { status: code, stderr } = startWithout(/^(@quorate\/(client|proto)|node:http2?)$/, '--help');
+  const { status: code, stderr } = startWithout(/packages\/(client|proto)\/|^node:http2?$/, '--help');
   assert.deepEqual([code, stderr], [0, '']);
 });
 
 test('get loads nothing of a member', async () => {
   const { status: code, stderr } = startWithout(
-    /^(@quorate\/(replica|store|raft|grpc)|node:v8)$/,
+    /packages\/(replica\/src\/(?!adapters\/)|store\/|raft\/|grpc\/src\/http2\/connection)|^node:v8$/,
     'get',
     'a',
     '-e',
@@ -291,12 +295,12 @@ test('get loads nothing of a member', async () => {
 });
 
 test('only simulate loads the simulator', () => {
-  const simulator = /^@quorate\/simulator/;
+  const simulator = /packages\/simulator\//;
   assert.equal(startWithout(simulator, '--help').status, 0);
   assert.equal(startWithout(simulator, ...SERVE, '--print-config').status, 0);
   const simulate = startWithout(simulator, 'simulate');
   assert.equal(simulate.status, 1);
-  assert.match(simulate.stderr, /simulator\/cli is loaded/);
+  assert.match(simulate.stderr, /simulator\/src\/\S+ is loaded/);
 });
 
 const SERVE = ['serve', '--env-file', '/dev/null', '--server-address', 'localhost:8888', '--service-debug'];
