@@ -1,4 +1,4 @@
-/** The member's adapters to the machine, for this repository's own packages: files, locks, sockets, timers and passwords. */
+/** The seams, and the member's adapters to the machine, for this repository's own packages: files, locks, sockets, timers and passwords. */
 
 export {
   beginBlockingWrite,
@@ -20,3 +20,4 @@ export { WatchedFiles } from './adapters/system/watched-files.js';
 export { asciiHost } from './adapters/tcp/ascii-host.js';
 export { readDirectly } from './adapters/tcp/direct-reads.js';
 export { listenAtHost, withPort } from './adapters/tcp/listen.js';
+export * from './seams/index.js';

@@ -3,7 +3,7 @@
  * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
  */
 import type { Member, ServedDoor } from '@quorate/replica';
-import type { TraceEventName } from '@quorate/replica/internal';
+import type { TraceEventName } from '@quorate/replica/machine';
 import { type SecondCluster, secondCluster } from '@quorate/replica/starting';
 import type { Health } from '../http-api/health.js';
 import type { MemberAccess } from '../http-api/member-status.js';
