@@ -79,9 +79,12 @@ export class Keyspace {
   /** Bytes of all history that the sweep has freed. */
   #freedBytes = 0;
   readonly compareValues: typeof compareBytes;
+  /** See Platform.heapBytes. */
+  readonly heapLimitBytes: number;
 
   constructor(platform: Platform, slabBytes: number) {
     this.compareValues = platform.compare ?? compareBytes;
+    this.heapLimitBytes = platform.heapBytes ?? Number.POSITIVE_INFINITY;
     this.slabs = new Slabs(platform, slabBytes);
     this.keys = new KeyTable(platform);
     this.leases = new Leases(platform, this.keys);

@@ -21,6 +21,11 @@ export const LIMITS_PREFIX = 'quorate/limits/';
 const VISITED_MAX = 8;
 /** Maximum number of kept indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
+/**
+ * Bytes of the indexes that are kept because of other limits' keys, without their slots. Beyond it those are dropped. No stored key pays for
+ * such an index, and a refused check builds one too.
+ */
+const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
 const FREE_PER_TAKEN_MAX = 4;
 const FREE_KEPT = 64;
@@ -122,6 +127,9 @@ export class SlotIndexes {
   readonly #byPrefix = new Map<Key, SlotIndex>();
   /** Estimated heap bytes of the kept indexes. */
   bytes = 0;
+  /** The prefixes of crowded indexes, and their share of CROWDED_BYTES_MAX. Some of them may be gone already. */
+  #crowded: Key[] = [];
+  #crowdedBytes = 0;
 
   constructor(keys: SlotKeys) {
     this.#keys = keys;
@@ -152,9 +160,26 @@ export class SlotIndexes {
     index.isCrowded = visited - found.length > VISITED_MAX / 2;
     if (visited <= VISITED_MAX || !prefix.startsWith(LIMITS_PREFIX) || !prefix.endsWith('/')) return index;
     if (this.#byPrefix.size >= INDEXES_MAX) this.forget({ key: LIMITS_PREFIX, rangeEnd: '\0' });
+    if (index.isCrowded) this.#admitCrowded(prefix);
     this.#byPrefix.set(prefix, index);
-    this.bytes += index.bytes;
+    this.bytes += index.bytes + prefix.length;
     return index;
+  }
+
+  #admitCrowded(prefix: Key): void {
+    if (this.#crowdedBytes > CROWDED_BYTES_MAX) {
+      for (const each of this.#crowded) this.#drop(each);
+      [this.#crowded, this.#crowdedBytes] = [[], 0];
+    }
+    this.#crowded.push(prefix);
+    this.#crowdedBytes += INDEX_BYTES + prefix.length;
+  }
+
+  #drop(prefix: Key): void {
+    const index = this.#byPrefix.get(prefix);
+    if (index === undefined) return;
+    this.bytes -= index.bytes + prefix.length;
+    this.#byPrefix.delete(prefix);
   }
 
   /** Call this for every change of a single key. An `undone` change cannot be followed, because it restores an earlier order. */
@@ -166,8 +191,8 @@ export class SlotIndexes {
     if (index === undefined || slot === undefined) return;
     this.bytes -= index.bytes;
     if (change !== 'undone') index[change](slot);
-    if (change !== 'undone' && index.isWorthKeeping) this.bytes += index.bytes;
-    else this.#byPrefix.delete(prefix);
+    this.bytes += index.bytes;
+    if (change === 'undone' || !index.isWorthKeeping) this.#drop(prefix);
   }
 
   /** Drops the indexes that may have slots in `range`. Call this for a deletion that does not visit its keys. */
@@ -176,10 +201,6 @@ export class SlotIndexes {
     const meets = (prefix: Key): boolean =>
       (range.key < prefix || range.key.startsWith(prefix)) && (end === undefined || end > prefix);
     if (!meets(LIMITS_PREFIX)) return;
-    for (const [prefix, index] of this.#byPrefix) {
-      if (!meets(prefix)) continue;
-      this.bytes -= index.bytes;
-      this.#byPrefix.delete(prefix);
-    }
+    for (const prefix of this.#byPrefix.keys()) if (meets(prefix)) this.#drop(prefix);
   }
 }

@@ -15,6 +15,7 @@
  * items is split. A node with fewer than NODE_ITEMS_MIN is merged with a neighbour if both fit into one node.
  */
 import type { Key } from '../model/types.js';
+import { PACKED_BYTES_MAX } from './key-table.js';
 import { isTombstone, NO_VERSION, type Version, type Versions } from './versions.js';
 
 /**
@@ -275,7 +276,33 @@ export class Tree {
     // Copy the array now and then, because V8 does not shrink an array when items are removed. Without the copies, a tree that has lost
     // many keys would take twice its estimated memory.
     if (this.#leaf.versions.length % NODE_ITEMS_MIN === 0) this.#leaf.versions = this.#leaf.versions.slice();
+    const separator = this.#index === 0 ? this.#separatorBefore() : '';
     this.#shrink();
+    if (separator.length > PACKED_BYTES_MAX) this.#renew(separator);
+  }
+
+  /** Returns the lower bound of the leaf that locate() found. */
+  #separatorBefore(): Key {
+    for (let depth = this.#depth - 1; depth >= 0; depth--) {
+      const index = this.#pathIndexes[depth] as number;
+      if (index > 0) return (this.#pathNodes[depth] as Node).separators[index - 1] as Key;
+    }
+    return '';
+  }
+
+  /**
+   * Replaces a separator, if it is still there, by the first key after it. A long separator is thus always the string of a stored key, and
+   * takes no memory that the quota does not count. Its node is on the path of the removal, and so is writable.
+   */
+  #renew(separator: Key): void {
+    for (let node = opened(this.#top); node.children !== undefined; ) {
+      const { separators, children } = node;
+      const index = childIndex(separators, separator);
+      node = opened(children[index] as Node);
+      if (separators[index - 1] !== separator) continue;
+      while (node.children !== undefined) node = opened(node.children[0] as Node);
+      separators[index - 1] = this.#versions.key(node.versions[0] as Version);
+    }
   }
 
   #addLive(delta: number): void {

@@ -20,6 +20,11 @@ import type { WatchEvent, Watcher, WatchHubOwner, WatchOptions, WatchSink } from
 
 /** Maximum number of keys that are read to find a queue's places. The read takes one turn, and other requests wait for it. */
 const KEYS_MAX = 50_000;
+/** Share of the heap that all queues together may take. Neither the quota nor a caller's budget counts them. */
+const HEAP_SHARE = 1 / 16;
+/** Estimated heap bytes of a queue with its watcher, and of a place, without their keys. */
+const QUEUE_BYTES = 2048;
+const PLACE_BYTES = 256;
 const LEASE_DIGITS_MAX = 16;
 const HEX_DIGITS = /^[0-9a-f]{1,16}$/;
 const NO_VALUE = new Uint8Array(0);
@@ -34,8 +39,11 @@ export class WaitQueues {
   /** Number of open waiters. */
   waiters = 0;
   readonly #owner: WaitQueuesOwner;
-  /** The queues by prefix. A queue stays until it is empty, so that its places are read only once. */
+  /** The queues by prefix. A queue stays until it is empty or its room is needed, so that its places are read only once. */
   readonly #queues = new Map<Key, WaitQueue>();
+  /** The queues without a waiter. */
+  readonly #idle = new Set<WaitQueue>();
+  #bytes = 0;
   /** New waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
   #due: (() => void)[] = [];
 
@@ -63,6 +71,7 @@ export class WaitQueues {
     const queue = this.#queues.get(key) ?? this.#open(key, holdersMax);
     if (queue?.holdersMax !== holdersMax) return undefined;
     this.waiters += 1;
+    this.#idle.delete(queue);
     const waiter = new Waiter(startRevision, sink, this.#owner, () => {
       this.waiters -= 1;
       queue.remove(waiter);
@@ -77,6 +86,7 @@ export class WaitQueues {
     const range = { key: `${prefix}0`, rangeEnd: `${prefix}g` };
     const counted = store.range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));
     if (counted.kind !== 'range' || counted.count > KEYS_MAX) return undefined;
+    if (!this.#hasRoom(bytesOf(prefix, counted.count))) return undefined;
     const read = store.range(rangeOf(range.key, range.rangeEnd, { keysOnly: true }));
     if (read.kind !== 'range') return undefined;
     // The closures below last as long as the queue, so they must not mention `read`.
@@ -84,11 +94,30 @@ export class WaitQueues {
     const queue = new WaitQueue(prefix, holdersMax, read, {
       watch: (sink) =>
         this.#owner.watch({ ...range, startRevision, previous: false, noPut: false, noDelete: false }, sink),
-      ended: () => this.#queues.delete(prefix),
+      resized: (bytes) => {
+        this.#bytes += bytes;
+        return bytes <= 0 || this.#hasRoom(0);
+      },
+      idle: () => this.#idle.add(queue),
+      ended: () => {
+        this.#queues.delete(prefix);
+        this.#idle.delete(queue);
+      },
     });
     this.#queues.set(prefix, queue);
     return queue;
   }
+
+  /** Ends the queues without a waiter if their room is needed. */
+  #hasRoom(bytes: number): boolean {
+    const bytesMax = HEAP_SHARE * this.#owner.store().keyspace.heapLimitBytes - bytes;
+    if (this.#bytes > bytesMax) for (const queue of this.#idle) queue.end();
+    return this.#bytes <= bytesMax;
+  }
+}
+
+function bytesOf(prefix: Key, places: number): number {
+  return QUEUE_BYTES + places * PLACE_BYTES + (places + 3) * prefix.length;
 }
 
 interface Place extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
@@ -130,6 +159,9 @@ class Line {
 interface WaitQueueOwner {
   /** Watches the queue's keys from the revision after the read. */
   watch(sink: WatchSink): Watcher;
+  /** Returns false if the queue has outgrown its room. */
+  resized(bytes: number): boolean;
+  idle(): void;
   ended(): void;
 }
 
@@ -146,6 +178,7 @@ class WaitQueue implements WatchSink {
   readonly #waiting = new Line();
   /** The waiters by the create revision of their place. A place has several while a client reconnects. */
   readonly #waiters = new Map<number, Set<Waiter>>();
+  #bytes = 0;
   #isEnded = false;
 
   constructor(
@@ -162,6 +195,7 @@ class WaitQueue implements WatchSink {
     for (const place of places.toSorted((one, other) => one.createRevision - other.createRevision)) this.#enter(place);
     this.#admit();
     this.#watcher = owner.watch(this);
+    this.#weigh();
   }
 
   /** The last revision whose changes are in this queue. */
@@ -184,12 +218,13 @@ class WaitQueue implements WatchSink {
     const waiters = this.#waiters.get(waiter.createRevision);
     waiters?.delete(waiter);
     if (waiters?.size === 0) this.#waiters.delete(waiter.createRevision);
+    if (this.#waiters.size === 0 && !this.#isEnded) this.#owner.idle();
     this.#endIfEmpty();
   }
 
   /** Makes way for a queue with another number of holders, unless somebody waits here. */
   endIfUnused(holdersMax: number): void {
-    if (holdersMax !== this.holdersMax && this.#waiters.size === 0) this.#end();
+    if (holdersMax !== this.holdersMax && this.#waiters.size === 0) this.end();
   }
 
   events(events: readonly WatchEvent[]): boolean {
@@ -207,11 +242,13 @@ class WaitQueue implements WatchSink {
     for (const [place, event] of ends) this.#tell(place, event);
     for (const place of admitted) this.#wake(place);
     this.#endIfEmpty();
+    // The waiters then read the queue themselves.
+    if (!this.#weigh()) this.compacted(this.#revision + 1);
     return true;
   }
 
   compacted(compactRevision: number): void {
-    this.#end();
+    this.end();
     for (const waiters of this.#waiters.values()) for (const waiter of waiters) waiter.compacted(compactRevision);
   }
 
@@ -259,12 +296,20 @@ class WaitQueue implements WatchSink {
   }
 
   #endIfEmpty(): void {
-    if (this.#places.size === 0 && this.#waiters.size === 0) this.#end();
+    if (this.#places.size === 0 && this.#waiters.size === 0) this.end();
   }
 
-  #end(): void {
+  /** Reports the queue's size to its owner, and returns whether there is room for it. */
+  #weigh(): boolean {
+    const before = this.#bytes;
+    this.#bytes = this.#isEnded ? 0 : bytesOf(this.#prefix, this.#places.size);
+    return this.#owner.resized(this.#bytes - before);
+  }
+
+  end(): void {
     if (this.#isEnded) return;
     this.#isEnded = true;
+    this.#weigh();
     this.#watcher.close();
     this.#owner.ended();
   }

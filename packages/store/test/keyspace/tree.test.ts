@@ -82,3 +82,27 @@ test('a delete of a range touches only that range, and many frozen views each ke
     assert.throws(() => view.chunks(), /released/);
   });
 });
+
+test('no separator keeps a long key that has left the tree', () => {
+  fc.assert(
+    fc.property(fc.constantFrom(1, 7, 64, 4_999), fc.integer({ min: 1, max: 4_999 }), (stride, count) => {
+      const long = (index: number): string => key(index).padEnd(200, 'x');
+      const store = new Store(platform, { collectEvents: false });
+      for (let index = 0; index < 5_000; index++) apply(store, put(long(index), ''));
+      for (let step = 0; step < count; step++) apply(store, del(long((step * stride) % 5_000)));
+      apply(store, { kind: 'compact', revision: store.revision });
+      apply(store, put('z', ''));
+      apply(store, { kind: 'compact', revision: store.revision });
+      const { tree } = store.keyspace;
+      const frozen = tree.freeze();
+      const before = JSON.stringify(frozen);
+      sweepAll(store);
+      store.checkInvariants();
+      assert.ok(JSON.stringify(frozen) === before, 'a frozen view keeps its separators');
+      const nodes = [tree.root];
+      for (const { children = [] } of nodes) nodes.push(...children);
+      for (const separator of nodes.flatMap(({ separators }) => separators)) assert.ok(store.get(separator));
+    }),
+    { seed: 1, numRuns: 8 },
+  );
+});

@@ -176,3 +176,19 @@ test('places that come and go behind a lasting holder leave nothing in memory', 
   assert.ok(grownBytes < 1_000_000, `${grownBytes} bytes`);
   assert.deepEqual([queue.hub.eventsDelivered, queue.faults], [100_000, []]);
 });
+
+test('queues without a waiter give way, and those with waiters take a bounded share of the heap', () => {
+  const queue = new Queue();
+  Object.assign(queue.store.keyspace, { heapLimitBytes: 16 * 25_000 });
+  const waitAt = (name: string) =>
+    queue.watch(watchOf(`${name}/`, `${name}0`, { startRevision: queue.join(name).revision, holdersMax: 1 }));
+  for (let name = 0; name < 100; name++) waitAt(`idle${name}`).watcher.close();
+  assert.ok(queue.hub.stats.watchers <= 10, String(queue.hub.stats.watchers));
+  queue.join();
+  const { sink } = waitAt('lock');
+  for (let place = 0; place < 50; place++) queue.join();
+  assert.equal(sink.compactedAt, undefined);
+  for (let place = 0; place < 50; place++) queue.join();
+  assert.notEqual(sink.compactedAt, undefined);
+  assert.equal(queue.hub.stats.watchers, 0);
+});

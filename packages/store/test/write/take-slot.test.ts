@@ -176,3 +176,14 @@ test('[K2] a store that has followed every change of the slots answers like the 
     { numRuns: rounds(60) },
   );
 });
+
+test('checks along the path of a few long keys keep indexes of a bounded size', () => {
+  const store = newStore();
+  const path = `${LIMIT}${'1/'.repeat(50_000)}`;
+  for (let slot = 0; slot < 9; slot++) store.apply({ operation: put(`${path}${slot}`, ''), limits: undefined });
+  const sizes = Array.from({ length: 200 }, (_, cut) => {
+    store.keyspace.slots.of(path.slice(0, -2 * (cut + 1)));
+    return store.keyspace.slots.bytes;
+  });
+  assert.ok((sizes[0] ?? 0) > 100_000 && Math.max(...sizes) < 5_000_000, String(Math.max(...sizes)));
+});
