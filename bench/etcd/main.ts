@@ -16,9 +16,9 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { machine, requireTools, today, versionOf } from './cluster.js';
-import { ELECTION_TIMEOUTS_MS, measureFailover } from './failover.js';
 import { LIST, measureRound } from './heavy.js';
 import { measureLoneRequests } from './lone-requests.js';
+import { FAULTS, measureLoss } from './member-loss.js';
 import { positive } from './options.js';
 import { type Pair, type Results, sections, throughputTables, withSections } from './report.js';
 import { ETCD, ROOT, SYSTEMS, type SystemName } from './systems.js';
@@ -26,12 +26,12 @@ import { measureThroughput, rowsOf } from './throughput.js';
 
 const RESULTS = path.join(ROOT, 'bench', 'results', 'etcd.json');
 const PAGES = ['docs/reference/benchmarks.md', 'README.md'];
-const FAILOVERS = 5;
+const FAILOVERS = 3;
 const LONE_SECONDS = 30;
 const LISTED_KEYS = 1_000_000;
 const LISTS = 3;
 /** Time limits for one system's part of a measurement, in seconds. They only end a measurement that is stuck. */
-const TIMEOUTS = { throughput: 35, failover: 45, lone: 60, list: 180 } as const;
+const TIMEOUTS = { throughput: 35, failover: 90, lone: 60, list: 180 } as const;
 
 const { values } = parseArgs({
   options: {
@@ -120,12 +120,10 @@ async function throughputRound(round: number): Promise<void> {
 }
 
 async function waits(): Promise<void> {
-  for (const electionMs of ELECTION_TIMEOUTS_MS) {
-    await attempt(`failover, election timeout ${electionMs} ms`, async () => {
+  for (const fault of FAULTS) {
+    await attempt(fault, async () => {
       const trials = Math.ceil(FAILOVERS * scale);
-      results.failover[electionMs] = await inTurns(1, (name) =>
-        measureFailover(name, electionMs, trials, timeoutMs('failover')),
-      );
+      results.failover[fault] = await inTurns(1, (name) => measureLoss(name, fault, trials, timeoutMs('failover')));
     });
   }
   await attempt('lone requests', async () => {

@@ -1,10 +1,10 @@
 /** Formats the results of main.ts as Markdown, and inserts them between the markers of a page. */
-import { ELECTION_TIMEOUTS_MS } from './failover.js';
 import { cell, type Measured } from './heavy.js';
 import type { LoneFigures } from './lone-requests.js';
+import { FAULTS, type Fault, type Loss } from './member-loss.js';
 import { median, medianAndRange, shown } from './statistics.js';
 import { SYSTEMS, type SystemName } from './systems.js';
-import { type Figures, type Row, SUMMARY_ROWS, type Throughput } from './throughput.js';
+import { type Figures, type Row, SUMMARY_ROW, type Throughput } from './throughput.js';
 
 export type Pair<T> = Readonly<Record<SystemName, T>>;
 
@@ -14,8 +14,7 @@ export interface Results {
   readonly setup: string;
   /** The rounds of each row, by the row's name. */
   readonly throughput: Record<string, Pair<Throughput>[]>;
-  /** Milliseconds of each failover, by election timeout. */
-  readonly failover: Record<number, Pair<readonly number[]>>;
+  readonly failover: Partial<Record<Fault, Pair<readonly Loss[]>>>;
   readonly listedKeys: number;
   list?: Pair<readonly Measured[]>;
   lone?: readonly LoneFigures[];
@@ -83,26 +82,36 @@ export function throughputTables(results: Results, rows: readonly Row[]): string
   return `${rates}\n\n${costs}`;
 }
 
-function summary(results: Results): string {
-  const { setup, failover, list, listedKeys } = results;
-  const rates = table(
-    ['requests per second', ...STAGES.flatMap((stage) => [`${stage}: etcd`, 'Quorate'])],
-    lines(results, SUMMARY_ROWS, (rounds) => STAGES.flatMap((stage) => medians(rounds, stage, 'perSecond'))),
-  );
-  const waits = table(
-    ['milliseconds', 'etcd', 'Quorate'],
+function waitsOf(losses: readonly Loss[]): number[] {
+  return losses.map(({ longestMs }) => longestMs);
+}
+
+function totalOf(field: 'rejected' | 'doubled'): (losses: readonly Loss[]) => string {
+  return (losses) => shown(losses.reduce((total, loss) => total + loss[field], 0));
+}
+
+/** The README's table. It shows where Quorate is behind, too. */
+function summary({ throughput, failover, lone }: Results): string {
+  const rounds = throughput[SUMMARY_ROW.name];
+  const puts = (stage: keyof Throughput): string[] => (rounds === undefined ? [] : medians(rounds, stage, 'perSecond'));
+  const idle = (figure: 'putMs' | 'residentMB', digits: number): string[] =>
+    SYSTEMS.flatMap((system) => {
+      const found = lone?.find(({ name }) => name.toLowerCase() === system);
+      return found === undefined ? [] : [shown(found[figure], digits)];
+    });
+  return table(
+    ['three members', 'etcd', 'Quorate'],
     [
-      ...ELECTION_TIMEOUTS_MS.map((timeoutMs) => [
-        `\`kill -9\` of the leader to the next write, with an election timeout of ${shown(timeoutMs)} ms`,
-        ...both(failover[timeoutMs], (tookMs) => shown(median(tookMs))),
-      ]),
+      ['puts of random keys a second, 64 at once', ...puts('warm')],
+      ['the same in the first second after a start', ...puts('cold')],
+      ['a lone put, ms', ...idle('putMs', 1)],
       [
-        `longest wait of a small request while another client lists ${shown(listedKeys)} keys`,
-        ...both(list, (trials) => shown(median(trials.map(({ longestMs }) => longestMs)))),
+        "a program's longest wait when the leader is killed, ms",
+        ...both(failover['leader, killed'], (losses) => shown(median(waitsOf(losses)))),
       ],
+      ['memory of an idle member, MB', ...idle('residentMB', 0)],
     ],
   );
-  return `Three members and the client on one machine: ${setup}\n\n${rates}\n\n${waits}`;
 }
 
 /** Returns the text for each marker of the pages. */
@@ -113,11 +122,17 @@ export function sections(results: Results, rows: readonly Row[]): Readonly<Recor
     setup,
     throughput: throughputTables(results, rows),
     failover: table(
-      ['election timeout, ms', 'etcd, ms', 'Quorate, ms'],
-      ELECTION_TIMEOUTS_MS.map((timeoutMs) => [
-        shown(timeoutMs),
-        ...both(failover[timeoutMs], (tookMs) => medianAndRange(tookMs)),
-      ]),
+      [
+        'failing member',
+        ...['longest wait, ms', 'calls rejected', 'puts doubled'].flatMap((name) => [`${name}: etcd`, 'Quorate']),
+      ],
+      FAULTS.map((fault) =>
+        [String(fault)].concat(
+          both(failover[fault], (losses) => medianAndRange(waitsOf(losses))),
+          both(failover[fault], totalOf('rejected')),
+          both(failover[fault], totalOf('doubled')),
+        ),
+      ),
     ),
     lone: table(
       ['', 'put, ms', 'read, ms', 'memory of a member, MB'],

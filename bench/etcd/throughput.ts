@@ -31,15 +31,13 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
   return { name, workload, inFlight, security };
 }
 
-/** The rows of the README. */
-export const SUMMARY_ROWS: readonly Row[] = [PUTS, READS].flatMap((workload) =>
-  IN_FLIGHT.map((inFlight) => rowOf(workload, inFlight)),
-);
+/** The row of the README. */
+export const SUMMARY_ROW: Row = rowOf(RANDOM_PUTS, 64);
 
 /** The rows of docs/reference/benchmarks.md. */
 const PUBLISHED_ROWS: readonly Row[] = [
-  ...SUMMARY_ROWS,
-  rowOf(RANDOM_PUTS, 64),
+  SUMMARY_ROW,
+  ...[PUTS, READS].flatMap((workload) => IN_FLIGHT.map((inFlight) => rowOf(workload, inFlight))),
   rowOf(RANGES, 64),
   ...[PUTS, READS].map((workload) => rowOf(workload, 64, 'users')),
   ...[PUTS, READS, RANGES].map((workload) => rowOf(workload, 64, 'TLS')),

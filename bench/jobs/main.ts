@@ -4,7 +4,7 @@
  *
  *     node bench/dist/jobs/main.js [--write] [--rounds 3] [--seconds 1] [--keys 1000000] [--rows REGEX] [--systems REGEX] [--before CHECKOUT]
  *
- * --write     puts the tables into that page and the README, besides printing them
+ * --write     puts the tables into that page, besides printing them
  * --seconds   the duration of each run of a row, in its warm-up and in its measurement
  * --keys      the number of keys in a row of memory
  * --before    adds a column for `connect()` and a member of another built checkout
@@ -134,19 +134,19 @@ for (const [name, [bytes = {}]] of memory) {
 }
 
 /** The first system is the one that the others are compared with, round by round. */
-function cellsOf(measured: Measured, row: string, withRatios: boolean): string[] {
+function cellsOf(measured: Measured, row: string): string[] {
   const columns = [...measured.values()].map((all) => all.map((rates) => rates[row] ?? Number.NaN));
   return columns.map((rates, column) => {
     const ratio = median(rates.map((rate, round) => rate / (columns[0]?.[round] ?? Number.NaN)));
-    return shown(median(rates)) + (withRatios && column > 0 ? ` (${shown(ratio, 2)})` : '');
+    return shown(median(rates)) + (column > 0 ? ` (${shown(ratio, 2)})` : '');
   });
 }
 
-function tableOf(title: string, measured: Measured, rows: Rows, withRatios: boolean): string {
+function tableOf(title: string, measured: Measured, rows: Rows): string {
   if (rows.length === 0) return '';
   return table(
     [title, ...measured.keys()],
-    rows.map((row) => [row].concat(cellsOf(measured, row, withRatios))),
+    rows.map((row) => [row].concat(cellsOf(measured, row))),
   );
 }
 
@@ -156,13 +156,10 @@ function setup(): string {
   return `${machine()}. Quorate ${version}, Node.js ${process.versions.node}, ${redis}, ${today()}.`;
 }
 
-const ratesTable = (withRatios: boolean): string => tableOf('calls per second', speed, rateRows, withRatios);
-const tables = `${ratesTable(true)}\n\n${tableOf('bytes of memory for', memory, memoryRows, true)}`.trim();
+const speeds = tableOf('calls per second', speed, rateRows);
+const tables = `${speeds}\n\n${tableOf('bytes of memory for', memory, memoryRows)}`.trim();
 console.log(tables);
 if (values.write) {
-  const texts = { 'README.md': ratesTable(false), 'docs/reference/benchmarks.md': `${setup()}\n\n${tables}` };
-  for (const [page, jobs] of Object.entries(texts)) {
-    const file = path.join(ROOT, page);
-    writeFileSync(file, withSections(readFileSync(file, 'utf8'), { jobs }));
-  }
+  const file = path.join(ROOT, 'docs/reference/benchmarks.md');
+  writeFileSync(file, withSections(readFileSync(file, 'utf8'), { jobs: `${setup()}\n\n${tables}` }));
 }

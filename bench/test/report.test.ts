@@ -10,16 +10,20 @@ function rates(cold: number, warm: number): Throughput {
   return { cold: { ...rest, perSecond: cold }, warm: { ...rest, perSecond: warm } };
 }
 
+function losses(rejected: number, ...waitsMs: number[]) {
+  return waitsMs.map((longestMs) => ({ longestMs, rejected, doubled: 0 }));
+}
+
 const RESULTS: Results = {
   setup: 'a machine',
   throughput: {
-    'put, 64 in flight': [
+    'put of random keys, 64 in flight': [
       { etcd: rates(1_000, 1_000), quorate: rates(500, 4_000) },
       { etcd: rates(2_000, 2_000), quorate: rates(1_400, 4_000) },
       { etcd: rates(3_000, 4_000), quorate: rates(1_800, 12_000) },
     ],
   },
-  failover: { 500: { etcd: [900, 700, 800], quorate: [500, 600, 550] } },
+  failover: { 'leader, killed': { etcd: losses(2, 900, 700, 800), quorate: losses(0, 50, 60, 55) } },
   listedKeys: 1_000,
 };
 const TEXTS = sections(RESULTS, rowsOf(undefined));
@@ -33,14 +37,18 @@ function assertLine(section: string, line: string): void {
 }
 
 test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
-  assertLine('summary', '| put, 64 in flight | 2,000 | 1,400 | 2,000 | 4,000 |');
-  assertLine('throughput', '| put, 64 in flight | 2,000 | 1,400 | 0.6 (0.5-0.7) | 2,000 | 4,000 | 3.0 (2.0-4.0) | 3 |');
-  assertLine('failover', '| 500 | 800 (700-900) | 550 (500-600) |');
+  assertLine('summary', '| puts of random keys a second, 64 at once | 2,000 | 4,000 |');
+  assertLine('summary', '| the same in the first second after a start | 2,000 | 1,400 |');
+  assertLine(
+    'throughput',
+    '| put of random keys, 64 in flight | 2,000 | 1,400 | 0.6 (0.5-0.7) | 2,000 | 4,000 | 3.0 (2.0-4.0) | 3 |',
+  );
+  assertLine('failover', '| leader, killed | 800 (700-900) | 55 (50-60) | 6 | 0 | 0 | 0 |');
 });
 
 test('a measurement that failed is shown as missing', () => {
-  assertLine('failover', '| 1,000 | not measured | not measured |');
-  assertLine('summary', `| put, 1 in flight |${' not measured |'.repeat(4)}`);
+  assertLine('failover', `| leader, frozen |${' not measured |'.repeat(6)}`);
+  assertLine('summary', '| a lone put, ms | not measured | not measured |');
 });
 
 test('only the text between the markers is replaced', () => {

@@ -2,21 +2,19 @@
  * Measures what a Node.js program notices when one of three members is killed or frozen: Quorate with connect(), beside etcd with the
  * client `etcd3`. Both clients have their default options and all three endpoints, the failing member first.
  *
- *     node bench/dist/member-loss.js [--rounds 3]
- *
  * Sixteen callers each put their own key, one put after another. A wait lasts from one success to the next, so quick rejections do not
  * shorten it. A key's version counts its puts, which shows any put that was applied twice. Both clusters have an election timeout of 500 ms.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
-import { parseArgs } from 'node:util';
 import type { Store } from '@quorate/api';
 import { Etcd3 } from 'etcd3';
-import { leaderMember, machine, requireTools, versionOf, withCluster } from './etcd/cluster.js';
-import { positive } from './etcd/options.js';
-import { median } from './etcd/statistics.js';
-import { ETCD, ROOT, SYSTEMS, type System, type SystemName } from './etcd/systems.js';
-import { programOf } from './jobs/quorate.js';
+import { programOf } from '../jobs/quorate.js';
+import { leaderMember, withCluster } from './cluster.js';
+import { ROOT, type System, type SystemName } from './systems.js';
+
+export const FAULTS = ['leader, killed', 'follower, killed', 'leader, frozen', 'follower, frozen'] as const;
+export type Fault = (typeof FAULTS)[number];
 
 const CALLERS = 16;
 const WARM_UP_MS = 1_500;
@@ -31,7 +29,7 @@ interface Client {
   close(): Promise<void> | void;
 }
 
-interface Round {
+export interface Loss {
   longestMs: number;
   rejected: number;
   doubled: number;
@@ -57,9 +55,10 @@ async function clientOf(name: SystemName, hosts: string[]): Promise<Client> {
   };
 }
 
-async function measure(system: System, role: string, signal: 'SIGKILL' | 'SIGSTOP', prefix: string): Promise<Round> {
+async function measure(system: System, fault: Fault, prefix: string): Promise<Loss> {
+  const signal = fault.endsWith('killed') ? 'SIGKILL' : 'SIGSTOP';
   const leader = await leaderMember(system);
-  const victim = role === 'leader' ? leader : (system.members.find((member) => member !== leader) ?? leader);
+  const victim = fault.startsWith('leader') ? leader : (system.members.find((member) => member !== leader) ?? leader);
   const hosts = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
   const client = await clientOf(system.name, hosts);
   const round = { longestMs: 0, rejected: 0, doubled: 0 };
@@ -97,24 +96,10 @@ async function measure(system: System, role: string, signal: 'SIGKILL' | 'SIGSTO
   return round;
 }
 
-const { values } = parseArgs({ options: { rounds: { type: 'string', default: '3' } } });
-const rounds = positive('rounds', values.rounds);
-requireTools();
-console.log(`${machine()}; Node.js ${process.version}; ${versionOf(ETCD)}; ${rounds} rounds\n`);
-console.log(
-  '| failing member | system | longest wait, median ms | calls rejected | puts applied twice |\n|---|---|---|---|---|',
-);
-for (const signal of ['SIGKILL', 'SIGSTOP'] as const) {
-  for (const role of ['leader', 'follower']) {
-    for (const name of SYSTEMS) {
-      const results: Round[] = [];
-      await withCluster(name, { flags: FLAGS }, async (system) => {
-        while (results.length < rounds) results.push(await measure(system, role, signal, String(results.length)));
-      });
-      const sum = (field: keyof Round): number => results.reduce((total, round) => total + round[field], 0);
-      const waitMs = Math.round(median(results.map(({ longestMs }) => longestMs)));
-      const fault = `${role}, ${signal === 'SIGKILL' ? 'killed' : 'frozen'}`;
-      console.log(`| ${fault} | ${name} | ${waitMs} | ${sum('rejected')} | ${sum('doubled')} |`);
-    }
-  }
+export function measureLoss(name: SystemName, fault: Fault, trials: number, timeoutMs: number): Promise<Loss[]> {
+  return withCluster(name, { flags: FLAGS, timeoutMs }, async (system) => {
+    const losses: Loss[] = [];
+    while (losses.length < trials) losses.push(await measure(system, fault, String(losses.length)));
+    return losses;
+  });
 }
