@@ -50,10 +50,12 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') requireSoundDates(catalog, read);
+      const seen = { timeline: read.timeline, uploadedIndex: read.state.appliedIndex };
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
       const generation = destination && (await archive.bucket.generation?.());
-      if (destination !== undefined) await new PlaceNote(destination.dir, archive.bucket.url).write({ generation });
+      if (destination !== undefined)
+        await new PlaceNote(destination.dir, archive.bucket.url).write({ ...seen, generation });
       const isMove = made !== undefined && target.kind === 'latest';
       const found = isMove ? await noteLatest(archive, read) : [];
       if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);

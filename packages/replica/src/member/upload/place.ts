@@ -2,9 +2,29 @@
  * Remembers the directory that holds a `file://` backup. An empty or older directory at its URL is then a mount point without its disk. Files
  * that were written into it would be hidden by the mount, and would pass for the backup at each later start without the disk.
  */
+import { isFinished, listFulls } from '@quorate/archive';
 import { SEVENTH_VERSION } from '@quorate/store';
 import { encodePublication } from '../../core/members/directory.js';
 import type { LeaderContext } from './context.js';
+import { orFault } from './survey.js';
+
+/**
+ * Whether the place lacks entries that this member knows to be uploaded, from a leader's progress or from its own note. After a restore or
+ * a force, those are the entries of the timeline that the cluster has left. A timeline of which there is no trace is claimTimeline()'s case.
+ */
+export async function isShort(context: LeaderContext, heardIndex: number): Promise<boolean> {
+  const { replica, archive, attempts, placeNote } = context;
+  const { directory } = replica.state;
+  const id = directory.branchAt(0)?.id;
+  const { timeline, uploadedIndex = 0 } = placeNote?.seen ?? {};
+  const index = Math.max(heardIndex, timeline === id ? uploadedIndex : 0);
+  if (id === undefined || index === 0) return false;
+  return await attempts.repeated(async (signal) => {
+    for await (const file of archive.listLogs(id, index - 1, signal)) if (file.last >= index) return false;
+    if ((await listFulls(archive, id, signal)).some((full) => isFinished(full) && full.index >= index)) return false;
+    return directory.timeline === undefined || (await orFault(archive.readTimeline(id, signal))) !== undefined;
+  });
+}
 
 /** Makes the leader's directory the cluster's place, and thereby outdates every other directory at its URL. */
 export async function claimPlace(context: LeaderContext): Promise<void> {

@@ -129,11 +129,11 @@ export function otherKey(fulls: readonly Full[]): string | undefined {
 }
 
 /** Returns a warning if the member has found an older backup, or while the prefix has nothing from before it missed its timeline there. */
-export function otherPlace({ missedMs, wasShort }: Start, { earliest }: Timeline): string | undefined {
-  if (wasShort === true)
-    return 'the backup lacked files that were uploaded before, so the leader may write to an older copy: check its mount or S3 endpoint, and restart that member';
-  if (missedMs === undefined || (earliest?.timeMs ?? Infinity) < missedMs) return undefined;
-  return "the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart that member if the URL is new";
+export function otherPlace({ missedMs, wasShort }: Start, earliest: Timeline['earliest']): string | undefined {
+  if (missedMs !== undefined && (earliest?.timeMs ?? Infinity) >= missedMs)
+    return "the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart that member if the URL is new";
+  if (wasShort !== true) return undefined;
+  return 'the backup lacked files that were uploaded before, so the leader may write to an older copy: check its mount or S3 endpoint, and restart that member';
 }
 
 /** Sentences about the other timelines of the prefix. */

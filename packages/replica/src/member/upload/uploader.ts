@@ -42,7 +42,7 @@ import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { isForeign } from './kinship.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
-import { claimPlace } from './place.js';
+import { claimPlace, isShort } from './place.js';
 import type { Progress } from './progress.js';
 import {
   bytesAfter,
@@ -329,11 +329,14 @@ export class Uploader {
     const context = this.#context;
     const { attempts, limits } = context;
     if (this.#forked !== undefined) return await this.#branch(this.#forked);
+    if (await isShort(context, this.#uploadedIndex)) context.start.wasShort = true;
     const claim = await claimTimeline(context, this.#uploadedIndex > 0);
+    // The warning precedes the uploads, which erase the evidence.
+    this.#warn('place', otherPlace(context.start, undefined));
+    context.changed();
     if (claim.kind === 'refused') return await this.#refuse(claim.problem);
     if (claim.kind === 'proposed') {
       this.#refusal = undefined;
-      context.changed();
       // A timeline that is applied ends this uploader, and its successor goes on.
       if (this.#last !== undefined) this.end();
       return await attempts.sleep(limits.retryMsMax);
@@ -345,7 +348,6 @@ export class Uploader {
     if (next.kind === 'fork') return await this.#branch(record);
     this.#foundIndex = next.foundIndex;
     if (next.foundIndex === 0) await disownChildren(context, record);
-    else if (next.foundIndex < this.#knownIndex(record)) context.start.wasShort = true;
     if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
     if (next.kind === 'unread') return this.#loseBase(undefined);
@@ -362,12 +364,6 @@ export class Uploader {
     this.#loseBase(
       isLost ? 'the files of the previous leader are missing: do all members reach the same place?' : next.gap,
     );
-  }
-
-  /** The index up to which this member knows the timeline to be uploaded, also from before its start. */
-  #knownIndex({ id }: TimelineRecord): number {
-    const { timeline, uploadedIndex = 0 } = this.#context.placeNote?.seen ?? {};
-    return Math.max(this.#uploadedIndex, timeline === id ? uploadedIndex : 0);
   }
 
   async #refuse(problem: string): Promise<void> {
@@ -517,7 +513,7 @@ export class Uploader {
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warn('place', otherPlace(this.#context.start, timeline));
+    this.#warn('place', otherPlace(this.#context.start, timeline.earliest));
     this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
     this.#warn('damage', notedDamage(timeline).at(-1)?.message);
     this.#warn('key', otherKey(timeline.fulls));

@@ -127,15 +127,22 @@ test('a new URL needs no preparation', async (t) => {
   await (await start('data', 'elsewhere')).isOk();
 });
 
-test('a copy that was made while the member ran brings a warning after a restart', async (t) => {
-  const { point, start, swap } = machine(t);
-  const first = await start('data');
-  await first.isOk();
-  cpSync(point, path.join(point, '../other'), { recursive: true });
-  await first.isOk();
-  await first.member.close();
-  swap();
-  const second = await start('data');
-  await second.isOk();
-  assert.match(second.status()?.warning ?? '', /may write to an older copy/);
-});
+for (const [when, more, isEmptied] of [
+  ['a restart', {}, false],
+  ['a force', { forceNewCluster: true }, false],
+  ['a restart, also if only its record was copied', {}, true],
+] as const) {
+  test(`a copy that was made while the member ran brings a warning after ${when}`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const first = await start('data');
+    await first.isOk();
+    const filter = (file: string) => !isEmptied || !/[\\/](?:log|full)/.test(path.relative(point, file));
+    cpSync(point, path.join(point, '../other'), { recursive: true, filter });
+    await first.isOk();
+    await first.member.close();
+    swap();
+    const second = await start('data', 'point', more);
+    await second.isOk();
+    assert.match(second.status()?.warning ?? '', /may write to an older copy/);
+  });
+}
