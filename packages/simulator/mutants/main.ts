@@ -1,5 +1,7 @@
 /** The mutation-testing command. It applies each mutant in turn, tries to detect it, and prints the results. */
+
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { messageOf } from '@quorate/api/common/errors';
 import { mutants, withoutMutant } from './catalogue.js';
 import { type Limits, runTest, simulate } from './hunt.js';
 import type { Mutant } from './mutant.js';
@@ -57,7 +59,7 @@ export async function main(args: readonly string[]): Promise<number> {
   try {
     values = parse(args);
   } catch (error) {
-    process.stderr.write(`${error instanceof Error ? error.message : String(error)}\n${USAGE}`);
+    process.stderr.write(`${messageOf(error)}\n${USAGE}`);
     return 2;
   }
   if (values.help) {

@@ -114,3 +114,8 @@ export const STORE_CLOSED: StoreError = new StoreError('stopped', 'rejected', 't
 export function invalid(message: string, cause?: unknown): StoreError {
   return new StoreError('invalid-argument', 'invalid', message, cause === undefined ? undefined : { cause });
 }
+
+/** Returns the message of anything that was thrown. */
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,5 +1,5 @@
 /** JSON serialization that rejects values which JSON.stringify() would silently turn into null or {}. */
-import { invalid } from './errors.js';
+import { invalid, messageOf } from './errors.js';
 
 /**
  * Returns the built-in type name of a value, such as `Map`. Unlike `instanceof`, this also works for values from another realm, such as a
@@ -34,7 +34,7 @@ export function jsonOf(name: string, value: unknown): string {
   try {
     json = JSON.stringify(value, refuseLoss);
   } catch (error) {
-    throw invalid(`${name} cannot be JSON: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalid(`${name} cannot be JSON: ${messageOf(error)}`, error);
   }
   if (json === undefined) throw invalid(`${name} is ${typeof value}, which JSON does not have`);
   return json;

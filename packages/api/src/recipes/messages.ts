@@ -5,7 +5,7 @@ const ERROR_CHARS_MAX = 500;
 const ERRORS_MAX = 8;
 
 /** Returns an error's message, followed by its causes. */
-export function messageOf(error: unknown): string {
+export function messageWithCauses(error: unknown): string {
   const errors = [error];
   const texts: string[] = [];
   for (const each of errors) {

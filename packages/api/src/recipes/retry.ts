@@ -1,9 +1,10 @@
 /** Retries background work while the store is unreachable. */
+import { backoffMs, jittered } from '../common/backoff.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { BasicStore } from '../store/basic-store.js';
-import { messageOf } from './messages.js';
+import { messageWithCauses } from './messages.js';
 
 /** Pause in milliseconds after the first failure. It doubles up to PAUSE_MS_MAX. */
 const PAUSE_MS = 50;
@@ -11,7 +12,7 @@ const PAUSE_MS_MAX = 5_000;
 
 /** Reports a background error when the application has provided no `onError` callback. */
 export function warn(what: string, error: unknown): void {
-  const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : messageOf(error)}`;
+  const text = `${what}: ${error instanceof Error ? (error.stack ?? error.message) : messageWithCauses(error)}`;
   const { process, reportError } = globalThis as Partial<Pick<typeof globalThis, 'process'>> & {
     readonly reportError?: (error: unknown) => void;
   };
@@ -63,14 +64,14 @@ export async function persist<Result>(
   work: () => Promise<Result>,
   mayPass: (error: unknown) => boolean = isPassing,
 ): Promise<Result | undefined> {
-  for (let pauseMs = PAUSE_MS; !signal.aborted; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (let retries = 0; !signal.aborted; retries += 1) {
     try {
       return await work();
     } catch (error) {
       if (signal.aborted) return undefined;
       if (!mayPass(error)) throw error;
     }
-    await pause(store.clock, pauseMs * (0.5 + store.random() / 2), signal);
+    await pause(store.clock, jittered(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX), store.random()), signal);
   }
   return undefined;
 }

@@ -1,6 +1,6 @@
 /** Evaluates cron patterns. Schedules load this module lazily. */
 import { Cron, CronDate, CronPattern } from 'croner';
-import { invalid } from '../common/errors.js';
+import { invalid, messageOf } from '../common/errors.js';
 import { TEXT_CHARS_MAX } from '../common/records.js';
 
 /** Number of years that are searched for a stored pattern's next time. Weekdays and leap years repeat after 28. */
@@ -15,7 +15,7 @@ export function timesOf(pattern: string, timeZone: string): Cron {
     // Call nextRun() inside the try block: for an unknown time zone, nextRun() throws but the constructor does not.
     if (times.nextRun() !== null) return times;
   } catch (error) {
-    throw invalid(`the schedule "${pattern}": ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalid(`the schedule "${pattern}": ${messageOf(error)}`, error);
   }
   throw invalid(`the schedule "${pattern}" has no time that is still to come`);
 }

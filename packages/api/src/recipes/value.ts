@@ -4,6 +4,7 @@ import { CALL } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
+import { backoffMs } from '../common/backoff.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { copyOf } from '../common/copy.js';
@@ -137,7 +138,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
         // that is really stored.
         return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
       }
-      await pause(this.#store.clock, this.#store.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), taken.signal);
+      await pause(this.#store.clock, this.#store.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), taken.signal);
     }
   }
 

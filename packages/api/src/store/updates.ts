@@ -5,9 +5,11 @@
  * An extended request sets both `lease` and `ignoreLease`. A server without the extensions rejects that combination, without side effects.
  * The client then computes the values locally and writes them with compare-and-swap.
  */
+
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
 import type { CallOptions } from '../arguments/call-options.js';
+import { backoffMs } from '../common/backoff.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { invalid, StoreError } from '../common/errors.js';
@@ -157,7 +159,7 @@ export class Updates {
         const result = await this.#attempt(request, operations, { leases, ran, left, note });
         if (result !== undefined) return result;
         const { signal } = left();
-        await pause(this.#backend.clock, this.#backend.random() * Math.min(PAUSE_MS_MAX, 2 ** attempts), signal);
+        await pause(this.#backend.clock, this.#backend.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), signal);
         if (signal?.aborted === true) throw cancelled(signal);
       }
     } catch (error) {

@@ -4,6 +4,7 @@
  *
  * Only `unavailable` is repeated. Any other error is the bucket's considered response, and goes to the caller at once.
  */
+import { backoffMs } from '@quorate/api/common/backoff';
 import { BucketError } from '../common/errors.js';
 import type { Bucket, ListedFile } from './bucket.js';
 
@@ -46,7 +47,7 @@ const NOTICE_MS = 10_000;
 
 /** Returns the pause after a request's first, second or later failure in a row. */
 export function pauseAfter(failures: number, { retryMsMax }: Pick<RetryPolicy, 'retryMsMax'>): number {
-  return retryMsMax * Math.min(1, FIRST_SHARE * 2 ** (failures - 1));
+  return backoffMs(failures - 1, FIRST_SHARE * retryMsMax, retryMsMax);
 }
 
 export function overdue(limitMs: number): string {

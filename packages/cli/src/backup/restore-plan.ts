@@ -4,7 +4,9 @@
  *
  * A cluster of one member has nobody to agree with, so each of its restores draws new ids.
  */
+
 import { randomUUID } from 'node:crypto';
+import { messageOf } from '@quorate/api/common/errors';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
 import { restoredToken, type StaticIds } from '@quorate/replica/adapters/system/member-ids';
 import { parseInitialCluster } from '@quorate/server/config/urls';
@@ -78,7 +80,7 @@ function idsOf(token: string, members: readonly StaticMember[]): StaticIds {
   try {
     return staticIds({ token, members });
   } catch (error) {
-    throw usage(error instanceof Error ? error.message : String(error));
+    throw usage(messageOf(error));
   }
 }
 

@@ -3,10 +3,12 @@
  *
  * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
+
 import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { messageOf } from '@quorate/api/common/errors';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { EtcdFileError, isBolt } from '@quorate/replica/etcd/bolt-format';
 import { openEtcdBackup } from '@quorate/replica/etcd/etcd-backup';
@@ -152,7 +154,7 @@ async function requireFolder(folder: string): Promise<void> {
   try {
     isFolder = (await stat(folder)).isDirectory();
   } catch (error) {
-    const message = `a backup cannot be saved in the directory ${folder}: ${error instanceof Error ? error.message : String(error)}`;
+    const message = `a backup cannot be saved in the directory ${folder}: ${messageOf(error)}`;
     throw new CliFailure(EXIT.failed, message, { cause: error });
   }
   if (!isFolder) throw new CliFailure(EXIT.failed, `${folder} is not a directory: a backup cannot be saved in it`);

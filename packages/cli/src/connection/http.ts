@@ -42,7 +42,7 @@ export function request(reach: Reach, call: Call): Promise<ClientResponse> {
   const { triesNext = (status) => status === 503 } = call;
   return failOver(reach.addresses, async (address) => {
     const response = await attempt(reach, address, call);
-    if (triesNext(response.status)) throw new TryNext(`${address}: ${messageOf(response)}`);
+    if (triesNext(response.status)) throw new TryNext(`${address}: ${errorTextOf(response)}`);
     return response;
   });
 }
@@ -51,7 +51,7 @@ export function request(reach: Reach, call: Call): Promise<ClientResponse> {
 export async function succeed(reach: Reach, call: Call): Promise<string> {
   const response = await request(reach, call);
   if (response.status >= 200 && response.status <= 299) return response.body;
-  throw new CliFailure(exitCodeOf(call, response.status), messageOf(response));
+  throw new CliFailure(exitCodeOf(call, response.status), errorTextOf(response));
 }
 
 function exitCodeOf(call: Call, status: number): ExitCode {
@@ -61,7 +61,7 @@ function exitCodeOf(call: Call, status: number): ExitCode {
 }
 
 /** Extracts the message from an error response, whose body is either `{"error", "message"}` or a line of text. */
-export function messageOf({ status, body }: ClientResponse): string {
+export function errorTextOf({ status, body }: ClientResponse): string {
   try {
     const value: unknown = JSON.parse(body);
     if (typeof value === 'object' && value !== null && 'message' in value) return plainMessage(String(value.message));

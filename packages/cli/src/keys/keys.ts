@@ -1,6 +1,8 @@
 /** `quorate put`, `get` and `del`. They use etcd's API, so keys may have any bytes, and the limits of /key do not apply. */
+
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
+import { messageOf } from '@quorate/api/common/errors';
 import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
@@ -80,7 +82,7 @@ export function valueOfFile(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (error) {
-    throw new CliFailure(EXIT.usage, error instanceof Error ? error.message : String(error));
+    throw new CliFailure(EXIT.usage, messageOf(error));
   }
 }
 

@@ -25,7 +25,7 @@ export function wholeSecond(dateMs: number): number {
 export async function revisionOf(context: Context, { revision, at }: PastOptions): Promise<number | undefined> {
   if (at === undefined) return revision;
   const moment = momentOf(wholeSecond(at));
-  const { messageOf, request } = await import('../connection/http.js');
+  const { errorTextOf, request } = await import('../connection/http.js');
   const response = await request(context, { method: 'GET', path: `/cluster/revision?at=${at}` });
   const { revision: found, earliestMs, error } = fieldsOf(response.body);
   if (response.status === 200 && typeof found === 'number') {
@@ -35,11 +35,11 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
   if (typeof earliestMs === 'number') {
     throw new BeforeHistory(EXIT.failed, `the history does not reach ${moment}: it begins at ${momentOf(earliestMs)}`);
   }
-  if (error === 'forced') throw new BeforeHistory(EXIT.failed, messageOf(response));
+  if (error === 'forced') throw new BeforeHistory(EXIT.failed, errorTextOf(response));
   // Earlier releases keep every route that they do not know for root, so they refuse other users.
   const reason = [200, 403, 404].includes(response.status)
-    ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? messageOf(response) : `HTTP ${response.status}`})`
-    : messageOf(response);
+    ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
+    : errorTextOf(response);
   const Failure = error === 'wrong-clock' ? WrongClock : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);
 }

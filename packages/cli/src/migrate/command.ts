@@ -14,7 +14,7 @@ import { onStopSignals } from '../common/signals.js';
 import { clientFailure, settingsOf } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
 import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
-import { messageOf, request } from '../connection/http.js';
+import { errorTextOf, request } from '../connection/http.js';
 import { MigrationFailure } from './failure.js';
 import { type Grants, grantsOf, revokeOutdated, surplusOf } from './grants.js';
 import { Migration, type MigrationOptions, type Progress } from './migration.js';
@@ -175,8 +175,8 @@ function raiser(target: Client, reach: Reach): (above: number) => Promise<string
     });
     if (answer === undefined) return 'it has no HTTP API';
     if (answer instanceof CliFailure) return answer.message;
-    if (DENIALS.has(answer.status)) return `${messageOf(answer)}; it needs a --to-user who has the role root`;
-    if (answer.status !== 200) return messageOf(answer);
+    if (DENIALS.has(answer.status)) return `${errorTextOf(answer)}; it needs a --to-user who has the role root`;
+    if (answer.status !== 200) return errorTextOf(answer);
     // A proxy may send HTTP and gRPC to different servers.
     const { revision } = await persistently(() => target.kv.range({ key: MARK_KEY, countOnly: true }));
     return revision > above ? undefined : 'its HTTP API accepted the request without effect';

@@ -1,7 +1,9 @@
 /** `quorate serve`: reads the configuration, runs the server and handles signals. */
+
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
+import { messageOf } from '@quorate/api/common/errors';
 import { errorFields } from '@quorate/server/common/error-fields';
 import { type ConfigResult, parseConfig } from '@quorate/server/config/parse';
 import { configJson, configTable } from '@quorate/server/config/print';
@@ -137,9 +139,8 @@ export async function runServer(
     if (error instanceof CliFailure) throw error;
     // Being stopped during startup is not a failure.
     if (stop.signal.aborted) return;
-    const reason = error instanceof Error ? error.message : String(error);
     log.fatal(errorFields(error), 'could not start');
-    throw new CliFailure(EXIT.failed, reason, { cause: error });
+    throw new CliFailure(EXIT.failed, messageOf(error), { cause: error });
   } finally {
     endWatch();
     // After a shutdown request, keep the signal handlers installed. The same signal may arrive twice, and without a handler the duplicate

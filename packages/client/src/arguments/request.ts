@@ -4,6 +4,7 @@
  */
 
 import type { Check } from '@quorate/api/arguments/index';
+import { messageOf } from '@quorate/api/common/errors';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
@@ -100,7 +101,7 @@ export function messageCopied<Message>(name: string, given: unknown, codec: Code
   try {
     return codec.decode(codec.encode(given as Parameters<typeof codec.encode>[0]));
   } catch (error) {
-    throw invalidRequest(`${name}: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalidRequest(`${name}: ${messageOf(error)}`, error);
   }
 }
 

@@ -1,7 +1,9 @@
 /** TLS connection options. */
+
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
 import { shown, type Table } from '@quorate/api/arguments/index';
+import { messageOf } from '@quorate/api/common/errors';
 import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/common/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
@@ -116,7 +118,7 @@ class FreshContext {
       this.#contents = this.#read();
       this.#context = this.#make(this.#contents);
     } catch (error) {
-      throw invalidRequest(`tls: ${error instanceof Error ? error.message : String(error)}`, error);
+      throw invalidRequest(`tls: ${messageOf(error)}`, error);
     }
   }
 

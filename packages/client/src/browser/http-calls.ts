@@ -1,6 +1,7 @@
 /** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
 
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
+import { messageOf } from '@quorate/api/common/errors';
 import {
   type AnyMethod,
   type Codec,
@@ -219,7 +220,7 @@ async function overNetwork<Result>(work: Promise<Result>, isQuestion: boolean, e
     return await work;
   } catch (cause) {
     // Assume that the request was sent, because browsers do not report whether it was.
-    const message = cause instanceof Error ? cause.message : String(cause);
+    const message = messageOf(cause);
     throw clientError({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent', cause }, isQuestion, endpoint);
   }
 }

@@ -9,6 +9,7 @@
  */
 
 import { StoreError, systemClock } from '@quorate/api';
+import { backoffMs } from '@quorate/api/common/backoff';
 import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
 import { ClientError, isPassing } from '../common/errors.js';
 import { cancellationOf } from '../common/watch-messages.js';
@@ -46,7 +47,7 @@ export class HttpWatches {
   readonly #established = new WeakSet<Subscriber>();
   #hasChanged = false;
   #isUpdating = false;
-  #pauseMs = PAUSE_MS;
+  #retries = 0;
   #cancelRetry: (() => void) | undefined;
 
   constructor(calls: HttpCalls) {
@@ -188,7 +189,7 @@ export class HttpWatches {
         void this.#update();
       }
       if (created && unanswered.length === 0) {
-        if (this.#cancelRetry === undefined) this.#pauseMs = PAUSE_MS;
+        if (this.#cancelRetry === undefined) this.#retries = 0;
         onCreated();
       }
     }
@@ -209,8 +210,8 @@ export class HttpWatches {
       return;
     }
     this.#waiting.add(subscriber);
-    this.#cancelRetry ??= systemClock.after(this.#pauseMs, () => {
-      this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+    this.#cancelRetry ??= systemClock.after(backoffMs(this.#retries, PAUSE_MS, PAUSE_MS_MAX), () => {
+      this.#retries += 1;
       this.#stopPause();
       void this.#update();
     });

@@ -3,7 +3,9 @@
  *
  * api/store/retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
  */
+
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
+import { messageOf } from '@quorate/api/common/errors';
 import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
 import {
   etcdErrorNameOf,
@@ -33,7 +35,7 @@ import { isRead } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, Tokens } from './tokens.js';
 import { tracedError } from './traced-error.js';
-import { AttemptFailure, exchange, messageOf } from './unary.js';
+import { AttemptFailure, exchange } from './unary.js';
 
 /**
  * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change

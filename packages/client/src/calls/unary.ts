@@ -1,4 +1,5 @@
 /** One attempt at a call with one request and one response. */
+import { messageOf } from '@quorate/api/common/errors';
 import { type Codec, GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import type { Connection } from '../transport/connection.js';
@@ -13,10 +14,6 @@ export class AttemptFailure extends Error {
     this.failure = failure;
     this.connection = connection;
   }
-}
-
-export function messageOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
 }
 
 /** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an AttemptFailure. */

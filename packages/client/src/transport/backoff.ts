@@ -1,4 +1,5 @@
 /** Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have failed. */
+import { backoffMs, jittered } from '@quorate/api/common/backoff';
 import type { Settings } from '../arguments/client-options.js';
 import type { Cancellation } from './cancellation.js';
 
@@ -6,17 +7,16 @@ export class Backoff {
   readonly #settings: Settings;
   readonly #endpoints: number;
   #failures = 0;
-  #pauseMs: number;
+  #retries = 0;
 
   constructor(settings: Settings, endpoints: number) {
     this.#settings = settings;
     this.#endpoints = endpoints;
-    this.#pauseMs = settings.backoffMs;
   }
 
   reset(): void {
     this.#failures = 0;
-    this.#pauseMs = this.#settings.backoffMs;
+    this.#retries = 0;
   }
 
   /** Returns the delay before the next retry, with up to 50% jitter so that clients do not all reconnect at once. */
@@ -24,9 +24,11 @@ export class Backoff {
     this.#failures += 1;
     if (!allFailed && this.#failures < this.#endpoints) return 0;
     this.#failures = 0;
-    const pauseMs = this.#pauseMs * (0.5 + Math.random() / 2);
-    this.#pauseMs = Math.min(this.#pauseMs * 2, this.#settings.backoffMaxMs);
-    return Math.ceil(pauseMs);
+    const { backoffMs: firstMs, backoffMaxMs } = this.#settings;
+    // The first pause may be longer than the maximum.
+    const pauseMs = this.#retries === 0 ? firstMs : backoffMs(this.#retries, firstMs, backoffMaxMs);
+    this.#retries += 1;
+    return Math.ceil(jittered(pauseMs, Math.random()));
   }
 }
 

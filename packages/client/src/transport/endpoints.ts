@@ -1,4 +1,5 @@
 /** Endpoint failover. All calls use the same endpoint until it fails or is silent. Concurrent calls share one search for a reachable endpoint. */
+import { messageOf } from '@quorate/api/common/errors';
 import { Connection } from './connection.js';
 import { afterListening } from './patience.js';
 import type { SessionOwner } from './session.js';
@@ -114,7 +115,7 @@ function firstOpen(candidates: readonly Connection[]): Promise<Connection> {
           resolve(connection);
         },
         (error: unknown) => {
-          reasons[index] = `${connection.origin}: ${error instanceof Error ? error.message : String(error)}`;
+          reasons[index] = `${connection.origin}: ${messageOf(error)}`;
           failed += 1;
           next();
         },

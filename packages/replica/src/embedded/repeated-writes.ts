@@ -1,5 +1,7 @@
 /** Numbers the writes of an embedded member, and repeats those whose outcome the loss of a leader has left unknown. */
+
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
+import { backoffMs } from '@quorate/api/common/backoff';
 import { type Command, encodeCommand, type Response, SEVENTH_VERSION, withTicket } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type FailureCode, outcomeUnknown, type Result } from '../core/common/failure.js';
@@ -41,7 +43,7 @@ export class RepeatedWrites {
     const bytes = encodeCommand(nodePlatform, command);
     const endMs = clock.nowMs() + (call.deadlineMs ?? timeoutMs);
     const write = this.#numbering.begin();
-    let pauseMs = 0;
+    let retries = 0;
     let cancelDeadline: (() => void) | undefined;
     let isOver = false;
     const end = (report: () => void): void => {
@@ -63,8 +65,9 @@ export class RepeatedWrites {
     };
     const retry = (): void => {
       cancelDeadline ??= clock.after(endMs - clock.nowMs(), giveUp);
+      const pauseMs = retries === 0 ? 0 : backoffMs(retries - 1, PAUSE_MS, PAUSE_MS_MAX);
       clock.after(pauseMs, () => (isOver || call.signal?.aborted === true ? giveUp() : send()));
-      pauseMs = Math.min(PAUSE_MS_MAX, Math.max(PAUSE_MS, 2 * pauseMs));
+      retries += 1;
     };
     const send = (): void => {
       const { ticket } = write;

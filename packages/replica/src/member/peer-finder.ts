@@ -4,6 +4,7 @@
  * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can reach the other. So
  * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { forget, later } from '../adapters/system/timers.js';
 import { askPeer } from '../adapters/tcp/query.js';
@@ -84,7 +85,7 @@ export class PeerFinder {
       );
       return members.map(({ id, peerAddress: address }) => ({ id, address }));
     } catch (error) {
-      this.#options.trace.event('locate-failed', { reason: error instanceof Error ? error.message : String(error) });
+      this.#options.trace.event('locate-failed', { reason: messageOf(error) });
       return [];
     }
   }

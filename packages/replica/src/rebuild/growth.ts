@@ -1,5 +1,7 @@
 /** Guards a restore of the latest moment against a cluster that still writes the backup, now or later. */
+
 import { setTimeout as delay } from 'node:timers/promises';
+import { messageOf } from '@quorate/api/common/errors';
 import { type Archive, logEnd, noteRestored } from '@quorate/archive';
 import { BACKUP_INTERVAL_MS } from '../member/arguments/backup-options.js';
 import type { Rebuilt } from './rebuild.js';
@@ -32,9 +34,8 @@ export async function noteLatest(archive: Archive, { timeline, moment, lastIndex
     await noteRestored(archive, timeline, moment.index, lastIndex, AbortSignal.timeout(NOTE_MS_MAX));
     return [];
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
     return [
-      `the restore could not be noted in the bucket (${reason}), so nothing will tell of writes that the old cluster takes before the new one starts: make sure that it is stopped`,
+      `the restore could not be noted in the bucket (${messageOf(error)}), so nothing will tell of writes that the old cluster takes before the new one starts: make sure that it is stopped`,
     ];
   }
 }

@@ -4,7 +4,9 @@
  * A bucket that cannot be read makes the member wait, because the member cannot tell whether there is a backup. A backup that is damaged
  * or ambiguous fails the start, because somebody has to choose the moment.
  */
+
 import { setTimeout as delay } from 'node:timers/promises';
+import { backoffMs } from '@quorate/api/common/backoff';
 import { type Archive, ArchiveError, BucketError, openArchive, readCatalog } from '@quorate/archive';
 import { parseTimelineName, TIMELINES_FOLDER } from '@quorate/archive/format/names';
 import type { BackupAnswer } from '../core/boot/boot-steps.js';
@@ -36,7 +38,7 @@ export interface LatestBackupOptions {
 
 export class LatestBackup {
   readonly #options: LatestBackupOptions;
-  #pauseMs = PAUSE_FIRST_MS;
+  #retries = 0;
   #reason = '';
 
   constructor(options: LatestBackupOptions) {
@@ -91,8 +93,8 @@ export class LatestBackup {
 
   async #wait(reason: string): Promise<BackupAnswer> {
     this.#report(reason);
-    await delay(this.#pauseMs, undefined, { signal: this.#options.signal });
-    this.#pauseMs = Math.min(PAUSE_MAX_MS, 2 * this.#pauseMs);
+    await delay(backoffMs(this.#retries, PAUSE_FIRST_MS, PAUSE_MAX_MS), undefined, { signal: this.#options.signal });
+    this.#retries += 1;
     return { kind: 'again' };
   }
 }

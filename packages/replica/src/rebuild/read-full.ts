@@ -1,5 +1,7 @@
 /** Reads the snapshot in a full. The archive checks only the files around it. */
+
 import { createHash } from 'node:crypto';
+import { messageOf } from '@quorate/api/common/errors';
 import { ArchiveError, type Moment, type Reading, type StateCheck } from '@quorate/archive';
 import { StateReader, type StateSink } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
@@ -81,8 +83,7 @@ function understood<T>(file: string, work: () => T): T {
   try {
     return work();
   } catch (error) {
-    const reason = error instanceof Error ? error.message : String(error);
-    throw new ArchiveError('damaged', `${file} cannot be loaded: ${reason}`, { file });
+    throw new ArchiveError('damaged', `${file} cannot be loaded: ${messageOf(error)}`, { file });
   }
 }
 

@@ -1,5 +1,7 @@
 /** Parses QUORATE_AUTH_TOKEN, which uses the syntax of etcd's --auth-token, and loads the key files that it names. */
+
 import { readFile } from 'node:fs/promises';
+import { messageOf } from '@quorate/api/common/errors';
 import type { AuthConfig } from '../config/auth-settings.js';
 import { parseDurationMs } from '../config/duration.js';
 import { decodeTextFile } from '../config/text-file.js';
@@ -16,7 +18,7 @@ export async function callerOptions(config: Omit<AuthConfig, 'auditLog'>): Promi
   try {
     return { tokenTtlMs, passwordBytesMin, jwt: await jwtOptions(authToken) };
   } catch (cause) {
-    const message = `QUORATE_AUTH_TOKEN=${authToken}: ${cause instanceof Error ? cause.message : String(cause)}`;
+    const message = `QUORATE_AUTH_TOKEN=${authToken}: ${messageOf(cause)}`;
     throw new Error(message, { cause });
   }
 }

@@ -7,7 +7,9 @@
  *
  * Failures never lock a user out from all addresses. If they did, an attacker could lock out the administrator.
  */
+
 import { createHash } from 'node:crypto';
+import { backoffMs } from '@quorate/api/common/backoff';
 
 /** Backoff starts after this many failed logins by one user from one address. */
 const FREE = 5;
@@ -43,7 +45,7 @@ export class FailedLogins {
     // Every request with a cached password asks, and most members have seen no failure.
     const failures = this.#failures.size === 0 ? undefined : this.#failures.get(keyOf(user, host));
     if (failures === undefined || failures.count < FREE) return 0;
-    const waitMs = Math.min(WAIT_MS_MAX, WAIT_MS_MIN * 2 ** (failures.count - FREE));
+    const waitMs = backoffMs(failures.count - FREE, WAIT_MS_MIN, WAIT_MS_MAX);
     return Math.max(0, failures.lastMs + waitMs - this.#nowMs());
   }
 

@@ -6,6 +6,7 @@
  * a text before it is known to be valid, and it returns fixed words.
  */
 
+import { messageOf } from '@quorate/api/common/errors';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
@@ -214,7 +215,7 @@ function readEnvFile(
   try {
     content = sources.readFile(path);
   } catch (error) {
-    errors.push(`${label} ${path}: cannot be read: ${error instanceof Error ? error.message : String(error)}`);
+    errors.push(`${label} ${path}: cannot be read: ${messageOf(error)}`);
   }
   if (content === undefined) {
     if (sources.envFile !== undefined && errors.length === 0) errors.push(`${label} ${path}: there is no such file`);
@@ -338,9 +339,7 @@ function findValue(
     if (content === undefined) throw new Error('there is no such file');
     return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}` };
   } catch (error) {
-    problems.errors.push(
-      `${fileVariable} (${placeOf(named)}): ${error instanceof Error ? error.message : String(error)}`,
-    );
+    problems.errors.push(`${fileVariable} (${placeOf(named)}): ${messageOf(error)}`);
     return undefined;
   }
 }

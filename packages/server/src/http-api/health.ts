@@ -8,6 +8,7 @@
  *
  * A member that is still starting is alive but not ready.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import type { Member, ReadOptions } from '@quorate/replica';
 import type { DiskHang } from '@quorate/replica/member/reports/report';
 import { text, textError } from '../listen/responses.js';
@@ -243,5 +244,5 @@ async function runChecks(
 }
 
 function reasonOf(error: unknown): string {
-  return (error instanceof Error ? error.message : String(error)).replaceAll('\n', ' ');
+  return messageOf(error).replaceAll('\n', ' ');
 }

@@ -2,6 +2,7 @@
  * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one wrong value
  * leaves every setting as it is.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import type { Logger } from 'pino';
 import type { ConfigResult } from '../config/parse.js';
 import { type Config, LIVE_KEYS, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';
@@ -57,7 +58,7 @@ export class LiveSettings {
     try {
       if (live.length > 0) this.#apply(withLiveValues(this.#config, result.config));
     } catch (error) {
-      this.#refuse([error instanceof Error ? error.message : String(error)], isAsked);
+      this.#refuse([messageOf(error)], isAsked);
       return;
     }
     const { hasFailed } = this;

@@ -5,6 +5,8 @@
  * Even a member that may create a cluster tries to join first, because two clusters can never be merged. After each round, mayBootstrap()
  * of @quorate/replica decides whether to create the cluster.
  */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { backoffMs, jittered } from '@quorate/api/common/backoff';
 import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import type { BackupAnswer } from '@quorate/replica/core/boot/boot-steps';
 import {
@@ -46,8 +48,6 @@ export interface JoinOptions {
 const BACK_OFF_FIRST_MS = 50;
 const BACK_OFF_MAX_MS = 2000;
 const BACK_OFF_FACTOR = 1.5;
-/** Fraction of each delay that is randomized, so that members do not retry in lockstep. */
-const JITTER = 0.5;
 /** Timeout for one request, so that an unresponsive address does not use up the time needed to try the other addresses. */
 const ATTEMPT_TIMEOUT_MS = 5000;
 /**
@@ -90,7 +90,6 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   const begunMs = performance.now();
   const planAfter = plannerOf(request, options);
   let deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
-  let pauseMs = BACK_OFF_FIRST_MS;
   const restore = new RestoreGuard(options);
   for (let round = 1; ; round += 1) {
     const answers: Explained[] = [];
@@ -123,8 +122,8 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}`);
-    await pause(Math.min(leftMs, pauseMs * (1 - JITTER * Math.random())), signal);
-    pauseMs = Math.min(BACK_OFF_MAX_MS, pauseMs * BACK_OFF_FACTOR);
+    const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
+    await sleep(Math.min(leftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
   }
 }
 
@@ -274,18 +273,4 @@ function parseObject(body: string): Readonly<Record<string, unknown>> | undefine
   } catch {
     return undefined;
   }
-}
-
-function pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      clearTimeout(timer);
-      reject(signal?.reason as Error);
-    };
-    const timer = setTimeout(() => {
-      signal?.removeEventListener('abort', onAbort);
-      resolve();
-    }, delayMs);
-    signal?.addEventListener('abort', onAbort, { once: true });
-  });
 }

@@ -2,8 +2,10 @@
  * The simulator's command line, also used by `quorate simulate`. Runs seeds in sequence and reports the results. This is the only part of
  * the simulator that reads real time.
  */
+
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
+import { messageOf } from '@quorate/api/common/errors';
 import { backupScenarioOf, runBackups } from '../backups/run.js';
 import { type JudgedHistory, judgeHistory, readHistory } from '../checks/history-file.js';
 import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../recipes/run.js';
@@ -85,7 +87,7 @@ export async function main(args: readonly string[], io: SimulateIo): Promise<num
   try {
     values = parse(args);
   } catch (error) {
-    io.err(`${error instanceof Error ? error.message : String(error)}\n${usage(io.command)}`);
+    io.err(`${messageOf(error)}\n${usage(io.command)}`);
     return 2;
   }
   if (values.help) {
@@ -147,7 +149,7 @@ async function checkHistory(file: string, asJson: boolean, io: SimulateIo): Prom
   try {
     judged = judgeHistory(readHistory((await io.readText?.(file)) ?? readFileSync(file, 'utf8')));
   } catch (error) {
-    io.err(`${file}: ${error instanceof Error ? error.message : String(error)}\n`);
+    io.err(`${file}: ${messageOf(error)}\n`);
     return 2;
   }
   const { operations, keys, violations } = judged;
@@ -212,7 +214,7 @@ function scenarioParts(text: string): Partial<Scenario> {
     checkParts(parts);
     return parts;
   } catch (error) {
-    throw new RangeError(`--set: ${error instanceof Error ? error.message : String(error)}`, { cause: error });
+    throw new RangeError(`--set: ${messageOf(error)}`, { cause: error });
   }
 }
 

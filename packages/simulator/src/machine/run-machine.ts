@@ -4,6 +4,7 @@
  *
  * The seed, the scenario and the user's functions fully determine the run.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import { require, Violation } from '../checks/violation.js';
 import { failureOf, type RunResult } from '../swarm/run.js';
 import { SeededRandom } from '../world/random.js';
@@ -118,7 +119,7 @@ class Run {
     try {
       this.#options.check?.(calls, host.machine);
     } catch (error) {
-      throw new Violation('check', error instanceof Error ? error.message : String(error));
+      throw new Violation('check', messageOf(error));
     }
   }
 

@@ -1,11 +1,12 @@
 /** One attempt at a claimed job: calls the handler, and records a failure. */
 
+import { backoffMs } from '../../common/backoff.js';
 import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { messageOf } from '../messages.js';
+import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
@@ -136,17 +137,12 @@ export class Attempt<Type> {
     const failures = Math.max(1, before.failures + added);
     const asked = isJobError(error) ? error : undefined;
     const isLast = added === 0 || asked?.retry === false || failures >= (before.attempts ?? queue.attempts);
-    const job = { ...before, failures, error: messageOf(error), failedAt: store.clock.dateMs() };
-    const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseOf(queue, failures));
+    const job = { ...before, failures, error: messageWithCauses(error), failedAt: store.clock.dateMs() };
+    const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
+    const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
     const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
     await tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed));
   }
-}
-
-/** Returns the pause in milliseconds after a job's latest failure. */
-function pauseOf<Type>({ retryAfterMs, retryAfterMaxMs }: WorkedQueue<Type>, failures: number): number {
-  // The exponent is limited, because 0 times Infinity is not a number.
-  return Math.min(retryAfterMs * 2 ** Math.min(failures - 1, 64), retryAfterMaxMs);
 }

@@ -9,7 +9,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op, when } from '../../store/operations.js';
 import { type Change, idOf } from '../follow.js';
-import { messageOf } from '../messages.js';
+import { messageWithCauses } from '../messages.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { isPassingSomeDay, persist } from '../retry.js';
@@ -156,7 +156,7 @@ export class Runner {
     // An error after an abort is no failure of the run, which stays begun and is repeated.
     if (failure !== undefined && signal.aborted && recorded === undefined) return;
     // A failed run is recorded too. Otherwise each process would repeat the run and hit the same error.
-    const isRecorded = await end(failure && { error: messageOf(failure.error) });
+    const isRecorded = await end(failure && { error: messageWithCauses(failure.error) });
     if (isRecorded && failure !== undefined) onError(failure.error);
   }
 

@@ -21,7 +21,9 @@
  * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
  * intended peer just counts as unreachable.
  */
+
 import type { Socket } from 'node:net';
+import { backoffMs } from '@quorate/api/common/backoff';
 import type { Platform } from '@quorate/store';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel, PeerAddress } from '../../seams/network.js';
@@ -68,9 +70,6 @@ export interface TcpLinkOptions {
   readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
   readonly trace: Tracer;
 }
-
-/** Caps the backoff exponent to prevent overflow. The delay reaches backoffMaxMs much earlier. */
-const DOUBLINGS_MAX = 30;
 
 /** The errors of a dial to an address without a process. A dying process, or a proxy in front of it, accepts and then resets. */
 const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
@@ -307,7 +306,7 @@ export class TcpLink {
     socket.destroy();
     // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
     // member may take over its address.
-    this.#failures = DOUBLINGS_MAX;
+    this.#failures = Number.POSITIVE_INFINITY;
     this.#fail(`refused: ${reason}`);
     const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
     this.#options.onRefused(reason, why);
@@ -345,8 +344,8 @@ export class TcpLink {
   /** Backs off, then reconnects. A snapshot link with nothing to send stays disconnected. */
   #pause(): void {
     const { limits, jitter, channel } = this.#options;
-    const longestMs = Math.min(limits.backoffMaxMs, limits.backoffFirstMs * 2 ** this.#failures);
-    this.#failures = Math.min(this.#failures + 1, DOUBLINGS_MAX);
+    const longestMs = backoffMs(this.#failures, limits.backoffFirstMs, limits.backoffMaxMs);
+    this.#failures += 1;
     // Add jitter, so that members that lost the same peer do not all reconnect at once.
     const halfMs = Math.ceil(longestMs / 2);
     this.#state = 'waiting';

@@ -4,6 +4,7 @@
  */
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
+import { messageOf } from '@quorate/api/common/errors';
 import {
   type Command,
   type Compare,
@@ -179,6 +180,6 @@ export function commandOf(given: unknown): Command {
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that takes no limits.
-    throw invalidArgument(`this is no command: ${error instanceof Error ? error.message : String(error)}`, error);
+    throw invalidArgument(`this is no command: ${messageOf(error)}`, error);
   }
 }

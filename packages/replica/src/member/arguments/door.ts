@@ -4,6 +4,7 @@
  * A method reports invalid arguments to its callback. If the method has no callback, it throws instead.
  */
 
+import { messageOf } from '@quorate/api/common/errors';
 import {
   type Command,
   ConvertedEvents,
@@ -234,5 +235,5 @@ function attempt<T>(check: () => T): Result<T> {
 }
 
 function refusal(error: unknown): Failure {
-  return failure('invalid-argument', 'invalid', error instanceof Error ? error.message : String(error));
+  return failure('invalid-argument', 'invalid', messageOf(error));
 }

@@ -1,5 +1,7 @@
 /** Helpers for work on a data directory. */
+
 import { randomInt } from 'node:crypto';
+import { messageOf } from '@quorate/api/common/errors';
 import type { DiskDone } from '../../seams/index.js';
 import { QuorateError } from './api.js';
 
@@ -9,10 +11,14 @@ export function randomId(): number {
 }
 
 export function unusable(error: unknown, advice = ''): QuorateError {
-  const detail = error instanceof Error ? error.message : String(error);
-  return new QuorateError('data-folder', 'rejected', `the data directory cannot be used: ${detail}${advice}`, {
-    cause: error,
-  });
+  return new QuorateError(
+    'data-folder',
+    'rejected',
+    `the data directory cannot be used: ${messageOf(error)}${advice}`,
+    {
+      cause: error,
+    },
+  );
 }
 
 /** Turns a disk operation into a promise. */

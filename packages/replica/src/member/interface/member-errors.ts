@@ -1,4 +1,5 @@
 /** Turns failures and errors from inside a member into QuorateErrors. */
+import { messageOf } from '@quorate/api/common/errors';
 import { LostEntriesError } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import { StartRefused } from '../../core/boot/boot-steps.js';
@@ -56,6 +57,6 @@ export function openError(error: unknown, signal: AbortSignal | undefined): Quor
   if (error instanceof WalError) return unusable(error, isDamage(error) ? DAMAGE_ADVICE : '');
   if (error instanceof DiskError) return new QuorateError('disk', 'rejected', error.message, { cause: error });
   const reason: unknown = isStopped ? signal.reason : error;
-  const message = reason instanceof Error ? reason.message : String(reason);
+  const message = messageOf(reason);
   return new QuorateError(isStopped ? 'stopped' : 'not-opened', 'rejected', message, { cause: error });
 }

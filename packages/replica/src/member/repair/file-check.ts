@@ -5,7 +5,9 @@
  * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
  * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
  */
+
 import { readdir } from 'node:fs';
+import { backoffMs } from '@quorate/api/common/backoff';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemCalendar } from '../../adapters/system/system.js';
 import { forget, later } from '../../adapters/system/timers.js';
@@ -121,9 +123,9 @@ export class FileCheck {
       metrics.damagedTotal += 1;
       metrics.damaged = 1;
       trace.event('file-damaged', { file, reason });
-      for (let pauseMs = LOOK_MS; needed.isNeeded(); pauseMs = Math.min(2 * pauseMs, LOOK_MS_MAX)) {
+      for (let retries = 0; needed.isNeeded(); retries += 1) {
         await needed.replace();
-        await this.#pause(pauseMs);
+        await this.#pause(backoffMs(retries, LOOK_MS, LOOK_MS_MAX));
       }
       metrics.damaged = 0;
       trace.event('file-replaced', { file });

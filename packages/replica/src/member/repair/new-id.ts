@@ -2,6 +2,8 @@
  * Asks the other members for a new id (core/members/replacement.ts). The request goes to their peer ports, with this member's certificate
  * or join token, because that is the one way that every member has: many have no join address, and embedded ones have no HTTP.
  */
+import { backoffMs } from '@quorate/api/common/backoff';
+import { messageOf } from '@quorate/api/common/errors';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemClock } from '../../adapters/system/system.js';
 import { sleep } from '../../adapters/system/timeouts.js';
@@ -36,7 +38,7 @@ export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' |
   /** The peer addresses that the member recorded while it ran. */
   readonly addresses: readonly string[];
   /** Milliseconds to wait for a healthy majority. */
-  readonly patienceMs: number;
+  readonly retryForMs: number;
   /** Makes the request durable. Called before the first request, so a member that reaches nobody writes nothing. */
   readonly asking: () => Promise<void>;
 }
@@ -65,26 +67,26 @@ export function answerReplacement(
 
 /** Resolves with the cluster's response, or with its last refusal. */
 export async function askForNewId(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
-  const { signal, trace, patienceMs } = options;
-  let deadlineMs = systemClock.nowMs() + patienceMs;
+  const { signal, trace, retryForMs } = options;
+  let deadlineMs = systemClock.nowMs() + retryForMs;
   let reported = '';
   let asked: Promise<void> | undefined;
   const asking = (): Promise<void> => (asked ??= options.asking());
-  for (let pauseMs = PAUSE_MS; ; pauseMs = Math.min(2 * pauseMs, PAUSE_MS_MAX)) {
+  for (let retries = 0; ; retries += 1) {
     const result = await askOnce(pending, { ...options, asking });
     if (result.ok || result.code === 'removed' || result.code === 'invalid-argument') return result;
     // A majority that is busy with another member's repair is healthy.
-    if (result.code === 'busy') deadlineMs = systemClock.nowMs() + patienceMs;
+    if (result.code === 'busy') deadlineMs = systemClock.nowMs() + retryForMs;
     if (systemClock.nowMs() >= deadlineMs) return result;
     if (result.message !== reported) trace.event('repair-waits', { reason: result.message });
     reported = result.message;
-    await until(signal, 'rejected', () => sleep(pauseMs));
+    await until(signal, 'rejected', () => sleep(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX)));
   }
 }
 
 async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<Result<AdminAnswer>> {
   const { clusterId, memberId: id, instance } = pending;
-  const { signal, transport, patienceMs } = options;
+  const { signal, transport, retryForMs } = options;
   const ask = (address: string, query: Query, timeoutMs: number): Promise<Uint8Array> =>
     askPeer(nodePlatform, address, query, timeoutMs, signal, transport);
   const addresses = await until(signal, 'rejected', () => addressesOf(clusterId, options));
@@ -103,7 +105,7 @@ async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<
   for (const address of addresses.filter((_, position) => problems[position] === undefined)) {
     await options.asking();
     try {
-      const response = await ask(address, { clusterId, id, instance }, Math.min(REPLACE_TIMEOUT_MS, patienceMs));
+      const response = await ask(address, { clusterId, id, instance }, Math.min(REPLACE_TIMEOUT_MS, retryForMs));
       const answer = decodeAnswer(response);
       if (answer !== undefined) return success(answer);
       refusal = decodeFailure(response) ?? OLD_RELEASE;
@@ -126,7 +128,7 @@ async function addressesOf(clusterId: number, options: AskingOptions): Promise<r
     const located = memberAddresses('the result of locate', (await locate?.(clusterId)) ?? []);
     for (const { peerAddress } of located) all.add(peerAddress);
   } catch (error) {
-    trace.event('locate-failed', { reason: error instanceof Error ? error.message : String(error) });
+    trace.event('locate-failed', { reason: messageOf(error) });
   }
   all.delete('');
   return [...all];

@@ -123,7 +123,7 @@ class Repair {
   }
 
   /** Returns the reason why the member is not repaired, if any. */
-  async #run(pending: PendingRepair, patienceMs: number): Promise<string | undefined> {
+  async #run(pending: PendingRepair, retryForMs: number): Promise<string | undefined> {
     const { repairedAtMs } = this.#record;
     // The clock may have been set back since.
     if (Math.abs(systemCalendar.dateMs() - repairedAtMs) < REPAIR_PAUSE_MS) {
@@ -137,7 +137,7 @@ class Repair {
     const result = await askForNewId(pending, {
       ...this.#options,
       addresses: peers.map(({ address }) => address),
-      patienceMs,
+      retryForMs,
       asking: async () => {
         this.#options.trace.event('repair-begun', { reason: pending.reason });
         await this.#save({ pending });

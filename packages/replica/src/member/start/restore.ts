@@ -1,9 +1,11 @@
 /** Reads backups (saved-state.ts) and restores them into data directories for a new cluster. */
+
 import { createHash, randomBytes } from 'node:crypto';
 import { existsSync, readdirSync, statSync } from 'node:fs';
 import { lchown, rm, rmdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
+import { messageOf } from '@quorate/api/common/errors';
 import { assert } from '@quorate/common/assert';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
 import { isClaim } from '../../adapters/disk/directory-claim.js';
@@ -407,7 +409,7 @@ async function understood<T>(work: () => T | Promise<T>): Promise<T> {
 
 function unreadable(error: unknown): QuorateError {
   if (error instanceof QuorateError) return error;
-  return refused(`the snapshot cannot be used: ${error instanceof Error ? error.message : String(error)}`, error);
+  return refused(`the snapshot cannot be used: ${messageOf(error)}`, error);
 }
 
 function refused(message: string, cause?: unknown): QuorateError {

@@ -1,4 +1,5 @@
 /** Performs the I/O for a member's boot steps (core/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
+import { messageOf } from '@quorate/api/common/errors';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { sleep } from '../../adapters/system/timeouts.js';
 import { soon } from '../../adapters/system/timers.js';
@@ -92,7 +93,7 @@ async function ask(
       views.set(id, decodePeerView(view));
     } catch (error) {
       if (error instanceof QueryRefused) refusing.push(id);
-      problems.push(`${address}: ${error instanceof Error ? error.message : String(error)}`);
+      problems.push(`${address}: ${messageOf(error)}`);
     }
   };
   await Promise.all(others.map(({ id, address }) => askOne(id, address)));
