@@ -30,6 +30,7 @@ import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
 import type { StateEncoder } from '../core/state/framed-state.js';
 import type { LiveOptions } from './arguments/live-options.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
+import { ForwardingDoor } from './interface/forwarding-door.js';
 import type { Reports } from './reports/reports.js';
 
 export interface Caller {
@@ -46,7 +47,7 @@ export interface Caller {
   readonly tokenKey?: Uint8Array | undefined;
 }
 
-/** The store methods that services may call. judgedStore() adds permission checks to the methods that return keys or values. */
+/** The store methods that services may call. authorizedStore() adds permission checks to the methods that return keys or values. */
 export type ServedStore = StoreReader &
   Pick<Store, 'walkRange' | 'longQuery' | 'changesOf' | 'browse' | 'leaseKeyCount'> & {
     readonly dates?: Store['dates'] | undefined;
@@ -91,7 +92,7 @@ function refused(code: AuthErrorCode): ErrorResponse {
   return { kind: 'error', code };
 }
 
-export class UserDoor implements ServedDoor {
+export class UserDoor extends ForwardingDoor implements ServedDoor {
   readonly header: MemberDoor['header'];
   readonly #door: ServedDoor;
   readonly #caller: Caller | undefined;
@@ -101,11 +102,12 @@ export class UserDoor implements ServedDoor {
 
   /** `caller` is undefined for an anonymous caller, and SYSTEM for the process that owns the member. */
   constructor(door: ServedDoor, caller: Caller | typeof SYSTEM | undefined) {
+    super(() => door);
     this.#door = door;
     this.#isOwner = caller === SYSTEM;
     this.#caller = caller === SYSTEM ? undefined : caller;
     this.header = door.header;
-    this.#store = judgedStore(
+    this.#store = authorizedStore(
       door,
       (demand) => this.refusalOf(demand),
       () => (this.#isLoginOver ? undefined : this.#author),
@@ -260,41 +262,13 @@ export class UserDoor implements ServedDoor {
     return this.#caller?.user;
   }
 
-  get canWatch(): boolean {
-    return this.#door.canWatch;
-  }
-
   hash(...given: Parameters<MemberDoor['hash']>): void {
     this.#door.hash(...given);
-  }
-
-  timeMs(): number {
-    return this.#door.timeMs();
   }
 
   /** @internal */
   historyRoomOf(revision: number): HistoryRoom | undefined {
     return this.#door.historyRoomOf?.(revision);
-  }
-
-  quota(): ReturnType<MemberDoor['quota']> {
-    return this.#door.quota();
-  }
-
-  hasLeader(): boolean {
-    return this.#door.hasLeader();
-  }
-
-  isCurrentLeader(): boolean {
-    return this.#door.isCurrentLeader();
-  }
-
-  countRenewal(): void {
-    this.#door.countRenewal();
-  }
-
-  isLearner(): boolean {
-    return this.#door.isLearner();
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
@@ -315,12 +289,12 @@ function forbidden(): never {
 }
 
 /** Wraps the store with permission checks on methods that return keys or values. Metadata is readable by every user. */
-function judgedStore(
+function authorizedStore(
   door: ServedDoor,
   refusalOf: (demand: Demand) => AuthErrorCode | undefined,
   author: () => Author | undefined,
 ): ServedStore {
-  const judged = <Answer>(demand: Demand, read: () => Answer): Answer | ErrorResponse => {
+  const authorized = <Answer>(demand: Demand, read: () => Answer): Answer | ErrorResponse => {
     const code = refusalOf(demand);
     return code === undefined ? read() : refused(code);
   };
@@ -370,11 +344,11 @@ function judgedStore(
     get: (key) => readable(key, () => door.store().get(key)),
     changesOf: (key, changesMax) => readable(key, () => door.store().changesOf(key, changesMax)),
     browse: () => door.store().browse().restrictTo(author()),
-    range: (operation) => judged(operation, () => door.store().range(operation)),
-    rangeInSlices: (operation) => judged(operation, () => door.store().rangeInSlices(operation)),
-    walkRange: (operation) => judged(operation, () => door.store().walkRange(operation)),
-    query: (operation) => judged(operation, () => door.store().query(operation)),
-    longQuery: (operation) => judged(operation, () => door.store().longQuery(operation)),
+    range: (operation) => authorized(operation, () => door.store().range(operation)),
+    rangeInSlices: (operation) => authorized(operation, () => door.store().rangeInSlices(operation)),
+    walkRange: (operation) => authorized(operation, () => door.store().walkRange(operation)),
+    query: (operation) => authorized(operation, () => door.store().query(operation)),
+    longQuery: (operation) => authorized(operation, () => door.store().longQuery(operation)),
     hash: (revision) => door.store().hash(revision),
     stateHash: () => door.store().stateHash(),
   };

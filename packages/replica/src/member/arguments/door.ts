@@ -31,6 +31,7 @@ import {
   type StoreReader,
   type StoreRights,
 } from '../interface/api.js';
+import { ForwardingDoor } from '../interface/forwarding-door.js';
 import { commandOf, KEY_RANGE, unsetFlag } from './commands.js';
 import { copyOfEvent, copyOfResponse } from './copies.js';
 import { anyInteger, checks, invalidArgument } from './kinds.js';
@@ -49,7 +50,7 @@ const watchOptions = checks.record<WatchOptions>({
   holdersMax: checks.optional(checks.integer(0)),
 });
 
-export class CheckedDoor implements MemberDoor {
+export class CheckedDoor extends ForwardingDoor implements MemberDoor {
   readonly header: DoorHeader;
   /** The door of the member's owner, who has every permission. */
   readonly #door: MemberDoor;
@@ -64,6 +65,7 @@ export class CheckedDoor implements MemberDoor {
   readonly #copies = new ConvertedEvents(copyOfEvent);
 
   constructor(door: MemberDoor, direct: MemberDoor) {
+    super(() => door);
     this.#door = door;
     this.#direct = direct;
     this.header = Object.freeze(door.header);
@@ -140,39 +142,11 @@ export class CheckedDoor implements MemberDoor {
     });
   }
 
-  get canWatch(): boolean {
-    return this.#door.canWatch;
-  }
-
   hash(revision: number, answer: (result: Result<StoreHash | ErrorResponse>) => void): void {
     done('done', answer);
     const checked = attempt(() => anyInteger('revision', revision));
     if (checked.ok) this.#door.hash(checked.value, answer);
     else answer(checked);
-  }
-
-  timeMs(): number {
-    return this.#door.timeMs();
-  }
-
-  quota(): { readonly bytesMax: number; readonly bytesUsed: number } {
-    return this.#door.quota();
-  }
-
-  hasLeader(): boolean {
-    return this.#door.hasLeader();
-  }
-
-  isCurrentLeader(): boolean {
-    return this.#door.isCurrentLeader();
-  }
-
-  countRenewal(): void {
-    this.#door.countRenewal();
-  }
-
-  isLearner(): boolean {
-    return this.#door.isLearner();
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {

@@ -28,6 +28,7 @@ import {
   type StateSnapshot,
   type StoreRights,
 } from '../interface/api.js';
+import { ForwardingDoor } from '../interface/forwarding-door.js';
 import type { Reports } from '../reports/reports.js';
 import type { LongWaiter, ServedDoor, ServedStore } from '../user-door.js';
 import { LastingWatcher } from './lasting-watcher.js';
@@ -44,7 +45,10 @@ export interface LastingDoorOptions {
 }
 
 /** The `Record` makes the compiler ask for each new method of a member's door. */
-export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor {
+export class LastingDoor
+  extends ForwardingDoor
+  implements Record<Exclude<keyof ServedDoor, 'user' | 'awaitsRepair'>, unknown>, ServedDoor
+{
   readonly header: DoorHeader;
   readonly #options: LastingDoorOptions;
   #door: ServedDoor;
@@ -60,6 +64,7 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
   #stopListeners: Set<() => void> | undefined = new Set();
 
   constructor(door: ServedDoor, options: LastingDoorOptions) {
+    super(() => this.#door);
     this.#options = options;
     this.#door = door;
     const present = (): DoorHeader => this.#door.header;
@@ -159,10 +164,6 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
     return this.#door.reports;
   }
 
-  get canWatch(): boolean {
-    return this.#door.canWatch;
-  }
-
   store(): ServedStore {
     return this.#door.store();
   }
@@ -171,32 +172,8 @@ export class LastingDoor implements Record<Exclude<keyof ServedDoor, 'user' | 'a
     return this.#door.rights();
   }
 
-  timeMs(): number {
-    return this.#door.timeMs();
-  }
-
   historyRoomOf(revision: number): HistoryRoom | undefined {
     return this.#door.historyRoomOf?.(revision);
-  }
-
-  quota(): ReturnType<ServedDoor['quota']> {
-    return this.#door.quota();
-  }
-
-  hasLeader(): boolean {
-    return this.#door.hasLeader();
-  }
-
-  isCurrentLeader(): boolean {
-    return this.#door.isCurrentLeader();
-  }
-
-  countRenewal(): void {
-    this.#door.countRenewal();
-  }
-
-  isLearner(): boolean {
-    return this.#door.isLearner();
   }
 
   onLeaderChange(listener: (leaderId: number) => void): () => void {
