@@ -1,50 +1,106 @@
-/** Translates between the Backend interface's etcd-style messages and the store's operations. */
+/**
+ * Translates etcd's requests into the store's operations, for the embedded backend and for the server, and the store's responses into the
+ * embedded backend's results. Missing fields get protobuf's defaults. The server first makes etcd's checks (etcd/common/translate.ts).
+ */
 
 import type { KeyValue, OperationResult } from '@quorate/api';
-import type { Compare as CompareMessage, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
+import type {
+  Compare as CompareMessage,
+  DeleteRangeRequest,
+  MessageInit,
+  PutRequest,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from '@quorate/proto';
 import {
   type Compare,
+  type CompareResult,
+  type DeleteOperation,
   type Key,
   type LeaseId,
   NO_LEASE,
   type Operation,
-  putOf,
+  type PutOperation,
   type RangeOperation,
   type Response,
-  rangeOf,
+  type SortOrder,
+  type SortTarget,
   type KeyValue as StoredKeyValue,
   type TxnOperation,
 } from '@quorate/store';
+import { nodePlatform } from '../adapters/system/platform.js';
 import { checks } from '../member/arguments/kinds.js';
-import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from './etcd-names.js';
 import { updateOf } from './put-updates.js';
 
 const NOTHING = new Uint8Array(0);
 
+export const SORT_ORDERS: Readonly<Record<string, SortOrder>> = {
+  NONE: 'none',
+  ASCEND: 'ascending',
+  DESCEND: 'descending',
+};
+export const SORT_TARGETS: Readonly<Record<string, SortTarget>> = {
+  KEY: 'key',
+  VERSION: 'version',
+  CREATE: 'create',
+  MOD: 'mod',
+  VALUE: 'value',
+};
+export const COMPARE_RESULTS: Readonly<Record<string, CompareResult>> = {
+  EQUAL: 'equal',
+  GREATER: 'greater',
+  LESS: 'less',
+  NOT_EQUAL: 'not-equal',
+};
+
 export function keyOf(bytes: Uint8Array = NOTHING): Key {
-  // Only an operation that was built by hand can have anything else.
-  const { buffer, byteOffset, byteLength } = checks.uint8Array('a key', bytes);
-  return Buffer.from(buffer, byteOffset, byteLength).toString('latin1');
+  // Only an operation that was built by hand can fail the check, which is too slow for every key of a server.
+  if (!(bytes instanceof Uint8Array) || bytes.length === 0) checks.uint8Array('a key', bytes);
+  return nodePlatform.latin1(bytes, 0, bytes.length);
 }
 
 export function rangeEndOf(bytes: Uint8Array = NOTHING): Key | undefined {
   return bytes.length === 0 ? undefined : keyOf(bytes);
 }
 
+/**
+ * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real revisions, versions
+ * and counts never get near that limit.
+ */
+export function safeInteger(int64: number): number {
+  if (int64 > Number.MAX_SAFE_INTEGER) return Number.MAX_SAFE_INTEGER;
+  return int64 < Number.MIN_SAFE_INTEGER ? Number.MIN_SAFE_INTEGER : int64;
+}
+
 export function rangeOperation(request: MessageInit<RangeRequest>): RangeOperation {
-  const { key, rangeEnd, limit = 0, revision = 0, sortOrder = 'NONE', sortTarget = 'KEY' } = request;
-  return rangeOf(keyOf(key), rangeEndOf(rangeEnd), {
-    limit,
-    revision,
-    sortOrder: SORT_ORDERS[sortOrder] ?? 'none',
-    sortTarget: SORT_TARGETS[sortTarget] ?? 'key',
+  return {
+    kind: 'range',
+    key: keyOf(request.key),
+    rangeEnd: rangeEndOf(request.rangeEnd),
+    limit: safeInteger(request.limit ?? 0),
+    revision: safeInteger(request.revision ?? 0),
+    sortOrder: SORT_ORDERS[request.sortOrder ?? 'NONE'] ?? 'none',
+    sortTarget: SORT_TARGETS[request.sortTarget ?? 'KEY'] ?? 'key',
     keysOnly: request.keysOnly ?? false,
     countOnly: request.countOnly ?? false,
-    minModRevision: request.minModRevision ?? 0,
-    maxModRevision: request.maxModRevision ?? 0,
-    minCreateRevision: request.minCreateRevision ?? 0,
-    maxCreateRevision: request.maxCreateRevision ?? 0,
-  });
+    minModRevision: safeInteger(request.minModRevision ?? 0),
+    maxModRevision: safeInteger(request.maxModRevision ?? 0),
+    minCreateRevision: safeInteger(request.minCreateRevision ?? 0),
+    maxCreateRevision: safeInteger(request.maxCreateRevision ?? 0),
+  };
+}
+
+/** The value is not copied: the returned operation shares the request's buffer. */
+export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: () => LeaseId): PutOperation {
+  const { key, value = NOTHING, lease = NO_LEASE, prevKv = false, ignoreValue = false, ignoreLease = false } = request;
+  const update = updateOf(request, newLeaseId);
+  const put = { kind: 'put', key: keyOf(key), value, lease, returnPrevious: prevKv, ignoreValue, ignoreLease } as const;
+  return update === undefined ? put : { ...put, ...update };
+}
+
+export function deleteOperation({ key, rangeEnd, prevKv = false }: MessageInit<DeleteRangeRequest>): DeleteOperation {
+  return { kind: 'delete', key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd), returnPrevious: prevKv };
 }
 
 export function txnOperation(
@@ -67,24 +123,13 @@ function operationOf(
 ): Operation {
   if (requestRange !== undefined) return rangeOperation(requestRange);
   if (requestTxn !== undefined) return txnOperation(requestTxn, newLeaseId);
-  if (requestDeleteRange !== undefined) {
-    const { key, rangeEnd, prevKv = false } = requestDeleteRange;
-    return { kind: 'delete', key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd), returnPrevious: prevKv };
-  }
-  const {
-    key,
-    value = NOTHING,
-    lease = NO_LEASE,
-    prevKv = false,
-    ignoreLease = false,
-    ignoreValue = false,
-  } = requestPut ?? {};
-  const update = requestPut && updateOf(requestPut, newLeaseId);
-  return putOf(keyOf(key), value, { lease, returnPrevious: prevKv, ignoreLease, ignoreValue, ...update });
+  if (requestDeleteRange !== undefined) return deleteOperation(requestDeleteRange);
+  return putOperation(requestPut ?? {}, newLeaseId);
 }
 
-function compareOf(message: MessageInit<CompareMessage>): Compare {
-  const [key, rangeEnd] = [keyOf(message.key), rangeEndOf(message.rangeEnd)];
+export function compareOf(message: MessageInit<CompareMessage>): Compare {
+  const key = keyOf(message.key);
+  const rangeEnd = rangeEndOf(message.rangeEnd);
   const result = COMPARE_RESULTS[message.result ?? 'EQUAL'] ?? 'equal';
   switch (message.target) {
     case 'VALUE':
@@ -92,13 +137,13 @@ function compareOf(message: MessageInit<CompareMessage>): Compare {
     case 'LEASE':
       return { key, rangeEnd, result, target: 'lease', operand: message.lease ?? NO_LEASE };
     case 'CREATE':
-      return { key, rangeEnd, result, target: 'create', operand: message.createRevision ?? 0 };
+      return { key, rangeEnd, result, target: 'create', operand: safeInteger(message.createRevision ?? 0) };
     case 'MOD':
-      return { key, rangeEnd, result, target: 'mod', operand: message.modRevision ?? 0 };
+      return { key, rangeEnd, result, target: 'mod', operand: safeInteger(message.modRevision ?? 0) };
     case 'VERSION':
     case undefined:
     default:
-      return { key, rangeEnd, result, target: 'version', operand: message.version ?? 0 };
+      return { key, rangeEnd, result, target: 'version', operand: safeInteger(message.version ?? 0) };
   }
 }
 

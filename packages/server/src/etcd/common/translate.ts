@@ -1,5 +1,5 @@
 /**
- * Translates between etcd's messages and the store's operations.
+ * Checks etcd's requests before the translator that the embedded backend shares, and turns the store's responses into etcd's messages.
  *
  * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
  * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].
@@ -19,12 +19,9 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/adapters/system/platform';
-import { COMPARE_RESULTS, SORT_ORDERS, SORT_TARGETS } from '@quorate/replica/embedded/etcd-names';
-import { updateOf } from '@quorate/replica/embedded/put-updates';
+import * as requests from '@quorate/replica/embedded/requests';
 import type {
   Compare,
-  CompareResult,
   DeleteOperation,
   DeleteResponse,
   Key,
@@ -42,6 +39,8 @@ import { unlessUnder } from '@quorate/store';
 import { etcdFailure, invalidArgument } from './errors.js';
 import type { RpcFailure } from './service.js';
 
+export { keyOf, rangeEndOf, safeInteger } from '@quorate/replica/embedded/requests';
+
 /** An invalid request, rejected before execution. The translation functions throw this error, and their caller sends it to the client. */
 export class Refused extends Error {
   readonly failure: RpcFailure;
@@ -52,108 +51,52 @@ export class Refused extends Error {
   }
 }
 
-export function keyOf(bytes: Uint8Array): Key {
-  return nodePlatform.latin1(bytes, 0, bytes.length);
-}
-
 export function keyBytes(key: Key): Uint8Array {
   return Buffer.from(key, 'latin1');
 }
 
-export function rangeEndOf(bytes: Uint8Array): Key | undefined {
-  return bytes.length === 0 ? undefined : keyOf(bytes);
-}
-
-/**
- * Clamps a client's int64 to the safe integer range, which the store uses. Comparisons are unaffected, because real revisions, versions
- * and counts never get near that limit.
- */
-export function safeInteger(int64: number): number {
-  return Math.min(Math.max(int64, Number.MIN_SAFE_INTEGER), Number.MAX_SAFE_INTEGER);
-}
-
 export function rangeOperation(request: RangeRequest): RangeOperation {
   requireKey(request.key);
-  const sortOrder = SORT_ORDERS[request.sortOrder];
-  const sortTarget = SORT_TARGETS[request.sortTarget];
-  if (sortOrder === undefined || sortTarget === undefined) throw new Refused(etcdFailure('InvalidSortOption'));
-  return {
-    kind: 'range',
-    key: keyOf(request.key),
-    rangeEnd: rangeEndOf(request.rangeEnd),
-    limit: safeInteger(request.limit),
-    revision: safeInteger(request.revision),
-    sortOrder,
-    sortTarget,
-    keysOnly: request.keysOnly,
-    countOnly: request.countOnly,
-    minModRevision: safeInteger(request.minModRevision),
-    maxModRevision: safeInteger(request.maxModRevision),
-    minCreateRevision: safeInteger(request.minCreateRevision),
-    maxCreateRevision: safeInteger(request.maxCreateRevision),
-  };
+  if (requests.SORT_ORDERS[request.sortOrder] === undefined || requests.SORT_TARGETS[request.sortTarget] === undefined)
+    throw new Refused(etcdFailure('InvalidSortOption'));
+  return requests.rangeOperation(request);
 }
 
 /** Like rangeOperation(), for a read outside a transaction. */
 export function loneRangeOperation(request: RangeRequest): RangeOperation {
-  return unlessUnder(rangeOperation(request), request.unlessUnder, keyOf);
+  return unlessUnder(rangeOperation(request), request.unlessUnder, requests.keyOf);
 }
 
-/** The value is not copied: the returned operation shares the request's buffer. */
 export function putOperation(request: PutRequest): PutOperation {
   requireKey(request.key);
   if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request);
   if (request.ignoreValue && request.value.length > 0) throw new Refused(etcdFailure('ValueProvided'));
   if (request.ignoreLease && request.lease !== 0n) throw new Refused(etcdFailure('LeaseProvided'));
-  return {
-    kind: 'put',
-    key: keyOf(request.key),
-    value: request.value,
-    lease: request.lease,
-    returnPrevious: request.prevKv,
-    ignoreValue: request.ignoreValue,
-    ignoreLease: request.ignoreLease,
-  };
+  return requests.putOperation(request);
 }
 
 /** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
 function updatingPut(request: PutRequest): PutOperation {
-  const { key, value, prevKv: returnPrevious, change, ttlMs, ignoreValue, lease, ignoreLease } = request;
+  const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
   // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
-  const made = updateOf({ change, value, ttlMs: safeInteger(ttlMs) });
-  if (made === undefined) {
-    if (change === 'TAKE_SLOT')
-      throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
-    if (change === 'TAKE_TOKEN')
-      throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
-    throw new Refused(
-      invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`),
-    );
-  }
-  return {
-    kind: 'put',
-    key: keyOf(key),
-    value,
-    lease: made.lease,
-    returnPrevious,
-    ignoreValue,
-    ignoreLease: false,
-    update: made.update,
-  };
+  const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) });
+  if (put.update !== undefined) return put;
+  if (change === 'TAKE_SLOT')
+    throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
+  if (change === 'TAKE_TOKEN')
+    throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
+  throw new Refused(
+    invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`),
+  );
 }
 
 export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
   requireKey(request.key);
-  return {
-    kind: 'delete',
-    key: keyOf(request.key),
-    rangeEnd: rangeEndOf(request.rangeEnd),
-    returnPrevious: request.prevKv,
-  };
+  return requests.deleteOperation(request);
 }
 
 /**
@@ -183,25 +126,12 @@ function operationOf(operation: RequestOp, operationsMax: number): Operation {
   throw new Refused(etcdFailure('KeyNotFound'));
 }
 
-function compareOf(compare: CompareMessage): Compare {
-  const result = COMPARE_RESULTS[compare.result];
-  const key = keyOf(compare.key);
-  const rangeEnd = rangeEndOf(compare.rangeEnd);
-  if (result === undefined) return unknownResult({ key, rangeEnd }, compare.target === 'VALUE');
-  switch (compare.target) {
-    case 'CREATE':
-      return { key, rangeEnd, result, target: 'create', operand: safeInteger(compare.createRevision ?? 0) };
-    case 'MOD':
-      return { key, rangeEnd, result, target: 'mod', operand: safeInteger(compare.modRevision ?? 0) };
-    case 'VALUE':
-      return { key, rangeEnd, result, target: 'value', operand: compare.value ?? new Uint8Array(0) };
-    case 'LEASE':
-      return { key, rangeEnd, result, target: 'lease', operand: compare.lease ?? 0n };
-    case 'VERSION':
-      return { key, rangeEnd, result, target: 'version', operand: safeInteger(compare.version ?? 0) };
-    default:
-      return unknownTarget(key, result);
-  }
+const COMPARE_TARGETS: ReadonlySet<CompareMessage['target']> = new Set(['VERSION', 'CREATE', 'MOD', 'VALUE', 'LEASE']);
+
+function compareOf(message: CompareMessage): Compare {
+  const compare = requests.compareOf(message);
+  if (requests.COMPARE_RESULTS[message.result] === undefined) return unknownResult(compare, message.target === 'VALUE');
+  return COMPARE_TARGETS.has(message.target) ? compare : unknownTarget(compare);
 }
 
 /**
@@ -209,8 +139,8 @@ function compareOf(compare: CompareMessage): Compare {
  *
  * A version comparison gives the same result: `version > -1` is always true, and `version > 0` is true only if the key exists.
  */
-function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: boolean): Compare {
-  return { ...range, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
+function unknownResult({ key, rangeEnd }: Compare, isOfValue: boolean): Compare {
+  return { key, rangeEnd, target: 'version', result: 'greater', operand: isOfValue ? 0 : -1 };
 }
 
 /**
@@ -218,7 +148,7 @@ function unknownResult(range: Pick<Compare, 'key' | 'rangeEnd'>, isOfValue: bool
  *
  * The fixed result is expressed as a version comparison: `version > -1` is always true, and `version < -1` is always false.
  */
-function unknownTarget(key: Key, result: CompareResult): Compare {
+function unknownTarget({ key, result }: Compare): Compare {
   return { key, rangeEnd: undefined, target: 'version', result: result === 'equal' ? 'greater' : 'less', operand: -1 };
 }
 
