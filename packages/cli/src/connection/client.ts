@@ -32,10 +32,6 @@ const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting'
 export const NEEDS_SERVER: string =
   'a shared directory serves only keys, leases and watches: this command needs a server';
 
-function needsServer({ grpcName, endpoint = '' }: ClientError): boolean {
-  return grpcName === 'UNIMPLEMENTED' && socketPathIn(endpoint) !== undefined;
-}
-
 export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
   return {
     endpoints: tls === undefined ? addresses : addresses.map((address) => `https://${address}`),
@@ -84,10 +80,16 @@ export async function withStore<Result>(
   }
 }
 
-export function storeFailure(error: StoreError): CliFailure {
-  if (error instanceof ClientError && needsServer(error))
+/** Converts an error of the store into a message and an exit code. */
+export function storeFailure(
+  error: StoreError,
+  code: ExitCode = exitCodeOf(error),
+  message: string = withAdvice(error.message),
+): CliFailure {
+  const isUnserved = error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED';
+  if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined)
     return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
-  return new CliFailure(exitCodeOf(error), withAdvice(error.message), { cause: error });
+  return new CliFailure(code, message, { cause: error });
 }
 
 function exitCodeOf({ kind }: StoreError): ExitCode {
@@ -114,10 +116,9 @@ export async function withClient<Result>(
 /** Converts the client error of an administrative command into a message and an exit code. */
 export function clientFailure(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  if (needsServer(error)) return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   const { outcome, grpcName, endpoint, message } = error;
   const code = outcome === 'invalid' ? EXIT.usage : grpcName === 'UNAVAILABLE' ? exitCodeOf(error) : EXIT.failed;
-  return new CliFailure(code, endpoint === undefined ? message : `${endpoint}: ${message}`, { cause: error });
+  return storeFailure(error, code, endpoint === undefined ? message : `${endpoint}: ${message}`);
 }
 
 /**
@@ -182,13 +183,11 @@ async function callAsJson<Request, Response>(
 }
 
 function attemptFailure(address: string, error: ClientError): Error {
-  if (needsServer(error)) return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
   const reason = `${address}: ${plainMessage(error.message)}`;
   if (NOT_HERE.has(error.etcdName)) return new TryNext(reason);
   // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
   const isRefused = error.grpcName === 'RESOURCE_EXHAUSTED' || error.code === 'corrupt';
-  const code = isRefused ? EXIT.failed : exitCodeOf(error);
-  if (code === EXIT.unavailable) return new TryNext(reason);
-  if (code === EXIT.unknown) return outcomeUnknown(reason, error);
-  return new CliFailure(code, withAdvice(error.message), { cause: error });
+  const failure = storeFailure(error, isRefused ? EXIT.failed : exitCodeOf(error));
+  if (failure.exitCode === EXIT.unavailable) return new TryNext(reason);
+  return failure.exitCode === EXIT.unknown ? outcomeUnknown(reason, error) : failure;
 }
