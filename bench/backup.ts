@@ -9,6 +9,7 @@
  *
  * The bucket is a temporary directory, unless --url names one. S3 is then reached through the variables AWS_*, and the files stay there.
  */
+
 import { randomBytes } from 'node:crypto';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -17,6 +18,7 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import { type MemberStore, open } from '@quorate/replica';
+import { median } from './etcd/statistics.js';
 
 const { values } = parseArgs({
   options: {
@@ -89,10 +91,6 @@ async function round(hasBackup: boolean, seconds: number): Promise<Round> {
     await member.close({ timeoutMs: 60_000 });
     rmSync(root, { recursive: true });
   }
-}
-
-function median(samples: readonly number[]): number {
-  return samples.toSorted((a, b) => a - b)[Math.floor(samples.length / 2)] ?? Number.NaN;
 }
 
 function summary(rounds: readonly Round[]): Record<string, number> {

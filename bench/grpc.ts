@@ -4,6 +4,7 @@
  *
  *     node bench/dist/grpc.js
  */
+
 import { type ChildProcess, execFile, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -15,6 +16,7 @@ import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { GrpcServer } from '@quorate/grpc';
 import { requireTools } from './etcd/cluster.js';
+import { median } from './etcd/statistics.js';
 
 const RESULTS = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..', 'bench', 'results');
 const METHOD = '/bench.Echo/Unary';
@@ -104,10 +106,6 @@ async function measure(system: System, bodyFile: string): Promise<Sample[]> {
     child.kill();
   }
   return samples;
-}
-
-function median(values: readonly number[]): number {
-  return values.toSorted((a, b) => a - b)[Math.floor(values.length / 2)] ?? NaN;
 }
 
 async function main(): Promise<void> {

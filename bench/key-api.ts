@@ -208,7 +208,7 @@ async function startEtcd(): Promise<System | undefined> {
       system.start();
       const leader = await leaderMember(system);
       const other = system.members.find((member) => member !== leader) ?? leader;
-      const addresses = [leader, other].map(({ clientPort }) => `127.0.0.1:${clientPort}`);
+      const addresses = [leader, other].map(({ address }) => address);
       return { ...GATEWAY_CALLS, addresses };
     },
     () => system.destroy(),

@@ -7,6 +7,7 @@
  * All watchers watch the same key at a follower. Writes go to the leader, one at a time. Timing begins when this process sends a
  * write, and ends when it has read the last watcher's event.
  */
+
 import { mkdirSync, writeFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
@@ -14,6 +15,7 @@ import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
 import { PutRequest, WatchRequest } from '@quorate/proto';
 import { leaderMember, requireTools } from './etcd/cluster.js';
+import { median } from './etcd/statistics.js';
 import { System, type SystemMember, type SystemName } from './etcd/systems.js';
 import { framed } from './load/h2load.js';
 import { headerBlock, LoadConnection } from './load/load-connection.js';
@@ -131,7 +133,7 @@ console.log('| | median ms | slowest ms | within 200 ms |\n|---|---|---|---|');
 for (const name of values.systems.split(',') as SystemName[]) {
   const tookMs = (await measure(name)).toSorted((a, b) => a - b);
   results[name] = tookMs;
-  const shown = [tookMs[Math.floor(tookMs.length / 2)], tookMs.at(-1)].map((ms) => ms?.toFixed(0));
+  const shown = [median(tookMs), tookMs.at(-1)].map((ms) => ms?.toFixed(0));
   console.log(`| ${name} | ${shown.join(' | ')} | ${tookMs.filter((ms) => ms <= 200).length} of ${writes} |`);
 }
 mkdirSync(RESULTS, { recursive: true });

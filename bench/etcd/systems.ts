@@ -2,13 +2,10 @@
  * The compared systems: Quorate and etcd, each with three processes on this machine. Both get the same etcd flags, keep the default
  * durability, and have their directories on the same file system.
  */
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { closeSync, mkdtempSync, openSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
-import os from 'node:os';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { freePorts } from '@quorate/testkit';
+import { EtcdServers, type ProcessMember } from '@quorate/testkit';
 import { tlsFlags } from './certificates.js';
 
 export type SystemName = 'quorate' | 'etcd';
@@ -22,8 +19,8 @@ const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorat
 const QUORATE_ETCD_MODULES = path.join('packages', 'cli', 'dist', 'src', 'etcd-bin.js');
 /** The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. */
 export const ETCD: string = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks', 'etcd');
-const PRELOAD_FLAG = '--import';
-const STATE_FLAG = '--initial-cluster-state=';
+/** etcd's default, in place of the low cost that the tests use. */
+const DEFAULT_BCRYPT_COST = '10';
 const MEMBERS = 3;
 const STOP_TIMEOUT_MS = 10_000;
 const LOG_LINES_SHOWN = 12;
@@ -51,84 +48,57 @@ interface Access {
 
 export class SystemMember {
   readonly name: string;
-  readonly clientPort: number;
-  readonly peerPort: number;
+  /** host:port for clients. */
+  readonly address: string;
   readonly folder: string;
-  readonly #command: readonly string[];
+  readonly #process: ProcessMember;
+  /** The arguments that name files in the cluster's directory, and so are known only after the members are. */
+  readonly #words: readonly string[];
   readonly #access: Access;
-  #process: ChildProcess | undefined;
 
-  constructor(
-    name: string,
-    ports: readonly [number, number],
-    folder: string,
-    command: readonly string[],
-    access: Access,
-  ) {
-    this.name = name;
-    [this.clientPort, this.peerPort] = ports;
-    this.folder = folder;
-    this.#command = command;
+  constructor(process: ProcessMember, words: readonly string[], access: Access) {
+    this.name = process.name;
+    this.address = process.address;
+    this.folder = process.dataDirectory;
+    this.#process = process;
+    this.#words = words;
     this.#access = access;
-  }
-
-  get #log(): string {
-    return `${this.folder}.log`;
   }
 
   /** The member's client URL. The auth token, if any, is carried in the URL's username field. */
   get origin(): string {
     const { scheme, token } = this.#access;
-    return `${scheme}://${token === '' ? '' : `${encodeURIComponent(token)}@`}127.0.0.1:${this.clientPort}`;
+    return `${scheme}://${token === '' ? '' : `${encodeURIComponent(token)}@`}${this.address}`;
   }
 
   get peerUrl(): string {
-    return `${this.#access.scheme}://127.0.0.1:${this.peerPort}`;
+    return `${this.#access.scheme}://${this.#process.peerAddress}`;
   }
 
   get isRunning(): boolean {
-    return this.#process?.exitCode === null && this.#process.signalCode === null;
+    return this.#process.isRunning;
   }
 
   get pid(): number {
-    const pid = this.#process?.pid;
+    const { pid } = this.#process;
     if (pid === undefined) throw new Error(`${this.name} does not run`);
     return pid;
   }
 
   /** Starts the member with `--initial-cluster-state` set to `state`. Pass `existing` for a member that joins a running cluster. */
   start(state: 'new' | 'existing' = 'new'): void {
-    const [program = '', ...given] = this.#command;
-    const args = given.map((arg) => (arg.startsWith(STATE_FLAG) ? `${STATE_FLAG}${state}` : arg));
-    const log = openSync(this.#log, 'a');
-    this.#process = spawn(program, args, {
-      // Open an IPC channel if the member preloads a module. ask() uses the channel to send messages to that module.
-      stdio: ['ignore', log, log, ...(args.includes(PRELOAD_FLAG) ? (['ipc'] as const) : [])],
-      env: { ...process.env, ETCD_UNSUPPORTED_ARCH: os.arch() },
-    });
-    closeSync(log);
+    this.#process.start(...this.#words, `--initial-cluster-state=${state}`);
   }
 
   async stop(signal: NodeJS.Signals = 'SIGTERM'): Promise<void> {
-    const child = this.#process;
-    this.#process = undefined;
-    if (child === undefined || child.exitCode !== null || child.signalCode !== null) return;
-    const ended = new Promise<void>((resolve) => {
-      child.once('exit', () => resolve());
-    });
-    child.kill(signal);
-    const timer = setTimeout(() => child.kill('SIGKILL'), STOP_TIMEOUT_MS);
-    await ended;
+    const timer = setTimeout(() => void this.#process.kill('SIGKILL'), STOP_TIMEOUT_MS);
+    await this.#process.kill(signal);
     clearTimeout(timer);
   }
 
   /** Sends a message to the preloaded module (see System.create()), and resolves with its response. */
-  async ask(message: string): Promise<unknown> {
-    const child = this.#process;
-    if (child === undefined) throw new Error(`${this.name} does not run`);
-    const answer = once(child, 'message');
-    child.send(message);
-    return (await answer)[0];
+  ask(message: string): Promise<unknown> {
+    return this.#process.ask(message);
   }
 
   usage(): Usage {
@@ -147,11 +117,11 @@ export class SystemMember {
 
   /** The last lines of the member's log. */
   logEnd(): string {
-    return readFileSync(this.#log, 'utf8').split('\n').slice(-LOG_LINES_SHOWN).join('\n');
+    return this.#process.logText(LOG_LINES_SHOWN);
   }
 
   wipe(): void {
-    rmSync(this.folder, { recursive: true, force: true });
+    this.#process.wipe();
   }
 }
 
@@ -178,68 +148,46 @@ export interface SystemOptions {
   readonly flags?: Readonly<Record<string, string>>;
 }
 
-// A signal would end this process without an `exit` event, which System needs to stop its members.
+// A signal would end this process without an `exit` event, at which the benchmarks clean up.
 for (const signal of ['SIGINT', 'SIGTERM'] as const) process.once(signal, () => process.exit(1));
 
 export class System {
   readonly name: SystemName;
   readonly members: readonly SystemMember[];
-  readonly #folder: string;
+  readonly #servers: EtcdServers;
   readonly #access: Access;
 
-  private constructor(name: SystemName, members: readonly SystemMember[], folder: string, access: Access) {
+  private constructor(name: SystemName, servers: EtcdServers, scheme: Access['scheme']) {
     this.name = name;
-    this.members = members;
-    this.#folder = folder;
-    this.#access = access;
-    process.once('exit', this.#abandon);
+    this.#servers = servers;
+    this.#access = { scheme, token: '' };
+    const flags = {
+      'initial-cluster-token': path.basename(servers.folder),
+      ...(scheme === 'https' && tlsFlags(servers.folder)),
+    };
+    const words = Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`);
+    this.members = servers.members.map((member) => new SystemMember(member, words, this.#access));
   }
-
-  /** Leaves no processes and no data behind if the program exits before destroy(). */
-  readonly #abandon = (): void => {
-    for (const member of this.members) if (member.isRunning) process.kill(member.pid, 'SIGKILL');
-    rmSync(this.#folder, { recursive: true, force: true, maxRetries: 3 });
-  };
 
   /** Prepares the members without starting them. */
   static async create(name: SystemName, options: SystemOptions = {}): Promise<System> {
     const { preload, tls = false, clone = ROOT, size = MEMBERS } = options;
-    const folder = mkdtempSync(path.join(os.tmpdir(), `bench-${name}-`));
-    const ports = await freePorts(2 * size);
-    const access: Access = { scheme: tls ? 'https' : 'http', token: '' };
-    const { scheme } = access;
-    const security = tls ? tlsFlags(folder) : {};
-    const peers = Array.from({ length: size }, (_, i) => `m${i + 1}=${scheme}://127.0.0.1:${ports[2 * i + 1]}`).join(
-      ',',
-    );
+    const scheme = tls ? 'https' : 'http';
     const quorate =
       preload === undefined
         ? [path.join(clone, QUORATE_ETCD)]
-        : [PRELOAD_FLAG, preload, path.join(clone, QUORATE_ETCD_MODULES)];
-    const program = name === 'etcd' ? [ETCD] : [process.execPath, ...quorate];
-    const members = Array.from({ length: size }, (_, i) => {
-      const [client = 0, peer = 0] = ports.slice(2 * i);
-      const data = path.join(folder, `m${i + 1}`);
-      const clientUrl = `${scheme}://127.0.0.1:${client}`;
-      const peerUrl = `${scheme}://127.0.0.1:${peer}`;
-      const flags = {
-        name: `m${i + 1}`,
-        'data-dir': data,
-        'listen-client-urls': clientUrl,
-        'advertise-client-urls': clientUrl,
-        'listen-peer-urls': peerUrl,
-        'initial-advertise-peer-urls': peerUrl,
-        'initial-cluster': peers,
-        'initial-cluster-token': path.basename(folder),
-        'initial-cluster-state': 'new',
-        'quota-backend-bytes': String(QUOTA_BYTES),
-        ...security,
-        ...options.flags,
-      };
-      const command = [...program, ...Object.entries(flags).map(([flag, value]) => `--${flag}=${value}`)];
-      return new SystemMember(`m${i + 1}`, [client, peer], data, command, access);
+        : ['--import', preload, path.join(clone, QUORATE_ETCD_MODULES)];
+    // The members run in their own directory. A bare name is looked up in PATH.
+    const etcd = ETCD.includes(path.sep) ? path.resolve(ETCD) : ETCD;
+    const servers = await EtcdServers.create({
+      command: name === 'etcd' ? [etcd] : [process.execPath, ...quorate],
+      members: size,
+      scheme,
+      peerScheme: scheme,
+      hasIpc: name === 'quorate' && preload !== undefined,
+      flags: { 'bcrypt-cost': DEFAULT_BCRYPT_COST, 'quota-backend-bytes': String(QUOTA_BYTES), ...options.flags },
     });
-    return new System(name, members, folder, access);
+    return new System(name, servers, scheme);
   }
 
   /** Authenticates all later calls with this token. */
@@ -260,9 +208,7 @@ export class System {
   }
 
   /** Kills the members and removes their directories. Uses SIGKILL, because etcd takes five seconds to stop gracefully. */
-  async destroy(): Promise<void> {
-    await Promise.all(this.members.map((member) => member.stop('SIGKILL')));
-    process.off('exit', this.#abandon);
-    rmSync(this.#folder, { recursive: true, force: true });
+  destroy(): Promise<void> {
+    return this.#servers.stop();
   }
 }

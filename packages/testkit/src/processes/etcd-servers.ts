@@ -33,6 +33,8 @@ export interface EtcdServersOptions {
   readonly scheme?: 'http' | 'https';
   /** Scheme of the peer URLs; default http. */
   readonly peerScheme?: 'http' | 'https';
+  /** See ProcessMemberOptions. */
+  readonly hasIpc?: boolean;
   /** Called for each member before the cluster starts, for example to populate its data directory. */
   readonly prepare?: (name: string, dir: string, initialCluster: string) => Promise<void>;
 }
@@ -49,7 +51,7 @@ export class EtcdServers {
   readonly #flags: readonly EtcdFlags[];
 
   private constructor(
-    { command, flags = {}, scheme = 'http', peerScheme = 'http', members = 1 }: EtcdServersOptions,
+    { command, flags = {}, scheme = 'http', peerScheme = 'http', members = 1, hasIpc = false }: EtcdServersOptions,
     ports: readonly number[],
   ) {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-etcd-'));
@@ -76,7 +78,7 @@ export class EtcdServers {
     this.members = seats.map((seat, index) => {
       const words = Object.entries(this.flagsOf(index)).map(([flag, value]) => `--${flag}=${value}`);
       const all = [...command, ...words, ...(isList(flags) ? flags : [])];
-      return new ProcessMember({ ...seat, command: all, workingFolder: this.folder, env: ANY_PROCESSOR });
+      return new ProcessMember({ ...seat, command: all, workingFolder: this.folder, env: ANY_PROCESSOR, hasIpc });
     });
     this.endpoints = seats.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
   }

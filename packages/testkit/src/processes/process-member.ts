@@ -1,7 +1,10 @@
 /** One member as a real process, controlled only through its command line, signals, HTTP interface and data directory. */
+
 import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import type { MemberStatus } from '@quorate/replica/member/interface/api';
 import { waitUntil } from '../common/waiting.js';
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
@@ -18,6 +21,8 @@ export interface ProcessMemberOptions {
   readonly workingFolder: string;
   /** Environment variables. */
   readonly env?: Readonly<Record<string, string>>;
+  /** Whether the process gets the IPC channel that ask() needs. */
+  readonly hasIpc?: boolean;
 }
 
 export interface ProcessExit {
@@ -76,22 +81,22 @@ export class ProcessMember {
     return this.#exited;
   }
 
-  /** Starts the process without waiting until it is ready. */
-  start(): void {
+  /** Starts the process without waiting until it is ready. `more` are further arguments, for this start only. */
+  start(...more: readonly string[]): void {
     if (this.#process !== undefined) throw new Error(`${this.name} is running already`);
     guard();
     const [program = '', ...words] = this.#options.command;
-    const child = spawn(program, words, {
+    const child = spawn(program, [...words, ...more], {
       cwd: this.#options.workingFolder,
       env: { ...cleanEnvironment(), ...this.#options.env },
-      stdio: ['ignore', 'pipe', 'pipe'],
+      stdio: ['ignore', 'pipe', 'pipe', ...(this.#options.hasIpc === true ? (['ipc'] as const) : [])],
     });
     this.#process = child;
     this.#isPaused = false;
     running.add(child);
     this.#startPosition = this.logPosition;
     this.#keep(`--- started, process ${child.pid ?? '?'}`);
-    for (const stream of [child.stdout, child.stderr]) {
+    for (const stream of [child.stdout, child.stderr] as Readable[]) {
       createInterface({ input: stream }).on('line', (line) => this.#keep(line));
     }
     this.#exited = new Promise((resolve) => {
@@ -139,6 +144,14 @@ export class ProcessMember {
 
   call(call: Omit<HttpCall, 'address'>): Promise<HttpResult> {
     return httpCall({ ...call, address: this.address });
+  }
+
+  /** Sends a message to a module that the process has preloaded, and resolves with its response. */
+  async ask(message: string): Promise<unknown> {
+    if (this.#process === undefined) throw new Error(`${this.name} is not running`);
+    const response = once(this.#process, 'message');
+    this.#process.send(message);
+    return (await response)[0];
   }
 
   /** Status of this member; undefined if it does not answer. */
