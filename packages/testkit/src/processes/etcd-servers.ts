@@ -2,13 +2,13 @@
  * Runs a cluster of etcd processes, or of any program that accepts etcd's flags. The processes listen on free ports and keep their data in
  * a temporary directory, which stop() removes.
  */
+
 import { mkdtempSync } from 'node:fs';
-import { get as getPlain } from 'node:http';
-import { get as getSecure } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { STEADY_ELECTION_MS, waitUntil } from '../common/waiting.js';
 import { freePorts } from './free-ports.js';
+import { sendRequest } from './http-call.js';
 import { keepTemporaryFolder, ProcessMember, removeTemporaryFolder } from './process-member.js';
 
 const ASK_TIMEOUT_MS = 2_000;
@@ -143,16 +143,8 @@ export class EtcdServers {
   }
 }
 
-function isOk(url: string): Promise<boolean> {
-  return new Promise((resolve, reject) => {
-    const get = url.startsWith('https') ? getSecure : getPlain;
-    const options = { agent: false as const, timeout: ASK_TIMEOUT_MS, rejectUnauthorized: false };
-    const request = get(url, options, (response) => {
-      response.resume();
-      response.once('end', () => resolve(response.statusCode === 200));
-      response.once('error', reject);
-    });
-    request.once('timeout', () => request.destroy(new Error(`no response within ${ASK_TIMEOUT_MS} ms`)));
-    request.once('error', reject);
-  });
+async function isOk(url: string): Promise<boolean> {
+  const signal = AbortSignal.timeout(ASK_TIMEOUT_MS);
+  const response = await sendRequest(url, { agent: false, signal, rejectUnauthorized: false });
+  return response.resume().statusCode === 200;
 }

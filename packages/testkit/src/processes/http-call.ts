@@ -1,5 +1,7 @@
-/** Makes one HTTP call to a member. If no response arrives, the result says whether the member may have received the request. */
-import { type Agent, type RequestOptions, request } from 'node:http';
+/** The HTTP requests of the tests' helpers. */
+import { type Agent, type ClientRequest, type IncomingMessage, request as requestPlainly } from 'node:http';
+import { type RequestOptions, request as requestSecurely } from 'node:https';
+import { buffer } from 'node:stream/consumers';
 
 export interface HttpCall {
   /** The member's address, as host:port. */
@@ -23,48 +25,42 @@ export type HttpResult =
 
 export const HTTP_TIMEOUT_MS = 10_000;
 
-/** Sends the request. Network errors and timeouts are returned as results, not thrown. */
-export function httpCall(call: HttpCall): Promise<HttpResult> {
-  const { address, method, path, timeoutMs = HTTP_TIMEOUT_MS } = call;
+/** Sends a request over HTTP or HTTPS, and resolves with the response, whose body is still unread. */
+export function sendRequest(
+  url: string | URL,
+  options: RequestOptions,
+  body?: string,
+  onRequest?: (request: ClientRequest) => void,
+): Promise<IncomingMessage> {
+  return new Promise((resolve, reject) => {
+    const request = (String(url).startsWith('https:') ? requestSecurely : requestPlainly)(url, options, resolve);
+    onRequest?.(request);
+    request.on('error', reject).end(body);
+  });
+}
+
+/** Calls a member. Network errors and timeouts are returned as results, which say whether the member may have received the request. */
+export async function httpCall(call: HttpCall): Promise<HttpResult> {
+  const { address, method, path, agent = false, timeoutMs = HTTP_TIMEOUT_MS } = call;
   const body = call.body === undefined ? undefined : JSON.stringify(call.body);
-  const colon = address.lastIndexOf(':');
-  const options: RequestOptions = {
-    host: address.slice(0, colon),
-    port: Number(address.slice(colon + 1)),
-    method,
-    path,
-    headers: {
-      ...call.headers,
-      ...(body === undefined
-        ? {}
-        : { 'content-type': 'application/json', 'content-length': String(Buffer.byteLength(body)) }),
-    },
-    agent: call.agent ?? false,
-  };
-  return new Promise((resolve) => {
-    let isConnected = false;
-    const fail = (error: Error): void => {
-      clearTimeout(timer);
-      resolve({ kind: isConnected ? 'lost' : 'refused', reason: reasonOf(error) });
-    };
-    const outgoing = request(options, (incoming) => {
-      let text = '';
-      incoming.setEncoding('utf8');
-      incoming.on('data', (chunk: string) => (text += chunk));
-      incoming.once('error', fail);
-      incoming.once('end', () => {
-        clearTimeout(timer);
-        resolve({ kind: 'answer', status: incoming.statusCode ?? 0, body: text });
+  const json = body !== undefined && { 'content-type': 'application/json', 'content-length': Buffer.byteLength(body) };
+  const options = { method, path, agent, headers: { ...call.headers, ...json } };
+  let isConnected = false;
+  let timer: NodeJS.Timeout | undefined;
+  try {
+    const response = await sendRequest(`http://${address}`, options, body, (request) => {
+      timer = setTimeout(() => request.destroy(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
+      request.once('socket', (socket) => {
+        if (socket.connecting) socket.once('connect', () => (isConnected = true));
+        else isConnected = true;
       });
     });
-    const timer = setTimeout(() => outgoing.destroy(new Error(`no response within ${timeoutMs} ms`)), timeoutMs);
-    outgoing.once('socket', (socket) => {
-      if (socket.connecting) socket.once('connect', () => (isConnected = true));
-      else isConnected = true;
-    });
-    outgoing.once('error', fail);
-    outgoing.end(body);
-  });
+    return { kind: 'answer', status: response.statusCode ?? 0, body: (await buffer(response)).toString() };
+  } catch (error) {
+    return { kind: isConnected ? 'lost' : 'refused', reason: reasonOf(error as Error) };
+  } finally {
+    clearTimeout(timer);
+  }
 }
 
 /** Returns the error message. If a host name resolved to several addresses, joins the errors of all connection attempts. */

@@ -1,14 +1,15 @@
 /**
  * Sends a request from servers/permission-table.ts over gRPC, the JSON gateway or the HTTP API at /key. For a stream, returns only the first message.
  */
-import { type IncomingMessage, request as requestPlainly } from 'node:http';
-import { request as requestSecurely } from 'node:https';
+
+import type { IncomingMessage } from 'node:http';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { Client, credentials, type StatusObject, status } from '@grpc/grpc-js';
 import type { WatchResponse } from '@quorate/proto';
 import { CONDITION_TIMEOUT_MS } from '../index.js';
+import { sendRequest } from '../processes/http-call.js';
 import type { HttpCall, Row } from './permission-table.js';
 import { type AnyJson, metadataOf } from './server.js';
 
@@ -74,13 +75,8 @@ export class Doors {
   #send([method, path, body]: HttpCall): Promise<IncomingMessage> {
     const { address, token, tls } = this.#login;
     const options = { ...tls, method, headers: token ? { authorization: token } : {} };
-    const request = tls
-      ? requestSecurely(`https://${address}${path}`, options)
-      : requestPlainly(`http://${address}${path}`, options);
-    return new Promise((resolve, reject) => {
-      request.on('response', resolve).on('error', reject);
-      request.end(typeof body === 'string' ? body : JSON.stringify(body));
-    });
+    const content = typeof body === 'string' ? body : JSON.stringify(body);
+    return sendRequest(`${tls ? 'https' : 'http'}://${address}${path}`, options, content);
   }
 }
 

@@ -1,13 +1,15 @@
 /** Calls the web page's API over HTTP, on a server in this process whose member has no Raft and no disk. */
+
 import assert from 'node:assert/strict';
-import { request as httpRequest, type IncomingHttpHeaders, type IncomingMessage } from 'node:http';
-import { request as httpsRequest, type RequestOptions } from 'node:https';
+import type { IncomingHttpHeaders, IncomingMessage } from 'node:http';
+import type { RequestOptions } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TestContext } from 'node:test';
 import { directDoor, type MemberStore, openStandalone } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
 import { nameOf } from '@quorate/server/auth/callers';
 import { startServer } from '@quorate/server/run/serve';
+import { sendRequest } from '../processes/http-call.js';
 import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
 import type { AnyJson } from './server.js';
 
@@ -80,12 +82,7 @@ export class PageClient {
   /** Resolves with a response whose body is still unread. */
   open(method: string, path: string, content?: string): Promise<IncomingMessage> {
     const headers = Object.fromEntries(Object.entries(this.#headers).filter(([, value]) => value !== ''));
-    const request = this.url.startsWith('https:') ? httpsRequest : httpRequest;
-    return new Promise((resolve, reject) => {
-      request(new URL(path, this.url), { method, headers, ...this.#tls }, resolve)
-        .on('error', reject)
-        .end(content);
-    });
+    return sendRequest(new URL(path, this.url), { method, headers, ...this.#tls }, content);
   }
 }
 
