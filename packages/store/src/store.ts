@@ -4,6 +4,7 @@
  *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it -> keyspace.ts changes tree, slabs, leases and counts
  *                        control.ts: cluster time, leases, alarms; numbered.ts: the results of numbered commands
  *     range(operation)   range.ts
+ *     lease(), leases()  lease-queries.ts
  *     historyScan()      history-scan.ts, over revision-index.ts
  *     browse()           browse/: folders, search and changes, within a user's permissions
  *     sweep(keys)        compaction.ts, paced by debt.ts; readers.ts says which compacted versions must stay
@@ -28,8 +29,6 @@ import { HeldHistory } from './history/held-history.js';
 import { changesOf, type KeyChange } from './history/key-changes.js';
 import { checkKeyspace } from './keyspace/invariants.js';
 import { Keyspace } from './keyspace/keyspace.js';
-import { compareByDeadline } from './keyspace/leases.js';
-import type { MarkerUse } from './keyspace/marker-account.js';
 import { Readers } from './keyspace/readers.js';
 import { SLAB_BYTES_DEFAULT } from './keyspace/slabs.js';
 import type { Node } from './keyspace/tree.js';
@@ -71,6 +70,7 @@ import type { Applied } from './write/applied.js';
 import { Control } from './write/control.js';
 import type { KeptReads } from './write/kept-results.js';
 import { MARKED_DELETION_KEYS_MIN } from './write/lazy-deletion.js';
+import { LeaseQueries } from './write/lease-queries.js';
 import { NumberedCommands } from './write/numbered.js';
 import { PendingDeletions } from './write/pending-deletions.js';
 import { isUnhindered, runPlainPut } from './write/plain-put.js';
@@ -82,7 +82,7 @@ import { NO_EVENTS, refusal, refused, Writer } from './write/writer.js';
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
 
-export class Store {
+export class Store extends LeaseQueries {
   readonly #platform: Platform;
   /** Only history-scan.ts, the count of work (cost.ts), the leader's duties and tests read this field from outside. */
   readonly keyspace: Keyspace;
@@ -114,17 +114,19 @@ export class Store {
 
   /** Creates an empty store. Only Store.loader() passes `loaded`, the state from a snapshot. */
   constructor(platform: Platform, options: StoreOptions = {}, loaded?: LoadedState) {
+    const keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
+    const state = loaded ?? EMPTY_STATE;
+    const rights = new Rights(platform, keyspace.judgedLeases, () => this.clusterVersion, loaded?.rights);
+    const control = new Control(platform, keyspace.leases, state, rights);
+    super(control);
+    this.#control = control;
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
-    this.keyspace = loaded?.keyspace ?? new Keyspace(platform, options.slabBytes ?? SLAB_BYTES_DEFAULT);
-    this.#earlierCounts = new EarlierCounts(this.keyspace);
-    this.#deletions = new PendingDeletions(this.keyspace);
-    const state = loaded ?? EMPTY_STATE;
+    this.keyspace = keyspace;
+    this.#earlierCounts = new EarlierCounts(keyspace);
+    this.#deletions = new PendingDeletions(keyspace);
     this.#revision = state.revision;
     this.#compactRevision = state.compactRevision;
-    const { leases, judgedLeases } = this.keyspace;
-    const judged = new Rights(platform, judgedLeases, () => this.clusterVersion, loaded?.rights);
-    this.#control = new Control(platform, leases, state, judged);
     this.dates = this.#control.revisionDates;
     this.numbered = new NumberedCommands(platform, this.#control);
     this.readers = new Readers(this.keyspace, options.slowReadersBytesMax, (from) => {
@@ -230,62 +232,6 @@ export class Store {
   /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
   refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     return this.#control.rights.refusalOf(author, demand, ifCostly);
-  }
-
-  lease(lease: LeaseId): LeaseInfo | undefined {
-    const info = this.#control.leases.get(lease);
-    return info && this.#control.shown(info);
-  }
-
-  get leaseCount(): number {
-    return this.#control.leases.size;
-  }
-
-  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */
-  usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUse> } {
-    return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
-  }
-
-  abandonedLeases(max: number): LeaseId[] {
-    return this.#control.abandoned(max);
-  }
-
-  /** Returns the leases (see Leases.listed()), sorted by deadline and then by id [E30]. O(n log n). */
-  leases(): LeaseInfo[] {
-    return Array.from(this.#control.leases.listed(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
-  }
-
-  /** The keys of a lease, sorted; none if the lease does not exist. */
-  leaseKeys(lease: LeaseId): Key[] {
-    return this.#control.leases.keysOf(lease).toArray();
-  }
-
-  /** Number of a lease's keys. It may include keys that a range deletion has just deleted. O(1). @internal */
-  leaseKeyCount(lease: LeaseId): number {
-    return this.#control.leases.keyCountNow(lease);
-  }
-
-  /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
-  nextLeaseDeadline(): number | undefined {
-    return this.leaseCount === 0 ? undefined : Math.min(this.#control.leases.nextGrantedMs, this.nextKeyDeadlineMs);
-  }
-
-  /** Earliest deadline of a key with a TTL, in cluster time; Infinity without such keys. O(1). */
-  get nextKeyDeadlineMs(): number {
-    return this.#control.leases.nextOfKeyMs - this.#control.date.skippedMs;
-  }
-
-  /**
-   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
-   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
-   */
-  leasesDue(timeMs: number, max: number): LeaseId[] {
-    return this.#control.due(timeMs, timeMs, max);
-  }
-
-  /** Like leasesDue(), but granted leases must have expired by `grantedMs`. */
-  keyLeasesDue(timeMs: number, max: number, grantedMs: number): LeaseId[] {
-    return this.#control.due(timeMs, grantedMs, max);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */

@@ -1,0 +1,73 @@
+/**
+ * The store's queries about leases. They need only the control state, and change nothing.
+ *
+ * Store inherits them instead of holding them in a field, because users call most of them on the store itself (StoreReader).
+ */
+import { compareByDeadline } from '../keyspace/leases.js';
+import type { MarkerUse } from '../keyspace/marker-account.js';
+import type { Key, LeaseId, LeaseInfo } from '../model/types.js';
+import type { Control } from './control.js';
+
+export class LeaseQueries {
+  readonly #control: Control;
+
+  constructor(control: Control) {
+    this.#control = control;
+  }
+
+  lease(lease: LeaseId): LeaseInfo | undefined {
+    const info = this.#control.leases.get(lease);
+    return info && this.#control.shown(info);
+  }
+
+  get leaseCount(): number {
+    return this.#control.leases.size;
+  }
+
+  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */
+  usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUse> } {
+    return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
+  }
+
+  abandonedLeases(max: number): LeaseId[] {
+    return this.#control.abandoned(max);
+  }
+
+  /** Returns the leases (see Leases.listed()), sorted by deadline and then by id [E30]. O(n log n). */
+  leases(): LeaseInfo[] {
+    return Array.from(this.#control.leases.listed(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
+  }
+
+  /** The keys of a lease, sorted; none if the lease does not exist. */
+  leaseKeys(lease: LeaseId): Key[] {
+    return this.#control.leases.keysOf(lease).toArray();
+  }
+
+  /** Number of a lease's keys. It may include keys that a range deletion has just deleted. O(1). @internal */
+  leaseKeyCount(lease: LeaseId): number {
+    return this.#control.leases.keyCountNow(lease);
+  }
+
+  /** Earliest deadline in cluster time, in milliseconds; undefined without leases. O(1). */
+  nextLeaseDeadline(): number | undefined {
+    return this.leaseCount === 0 ? undefined : Math.min(this.#control.leases.nextGrantedMs, this.nextKeyDeadlineMs);
+  }
+
+  /** Earliest deadline of a key with a TTL, in cluster time; Infinity without such keys. O(1). */
+  get nextKeyDeadlineMs(): number {
+    return this.#control.leases.nextOfKeyMs - this.#control.date.skippedMs;
+  }
+
+  /**
+   * Returns leases that have expired by `timeMs`, sorted by deadline. `max` limits the result: each lease counts as one, plus one for each
+   * of its keys. If the limit is reached, the result may omit leases with earlier deadlines.
+   */
+  leasesDue(timeMs: number, max: number): LeaseId[] {
+    return this.#control.due(timeMs, timeMs, max);
+  }
+
+  /** Like leasesDue(), but granted leases must have expired by `grantedMs`. */
+  keyLeasesDue(timeMs: number, max: number, grantedMs: number): LeaseId[] {
+    return this.#control.due(timeMs, grantedMs, max);
+  }
+}
