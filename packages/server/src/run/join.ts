@@ -30,7 +30,7 @@ export interface JoinOptions {
   /** Number of members that bootstrap the cluster together. They wait for each other indefinitely. */
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
-  readonly founding?: (founders: readonly Cofounder[]) => void;
+  readonly onBootstrap?: (founders: readonly Cofounder[]) => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
@@ -112,7 +112,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       const { founders, isDoubtful = false } = verdict.value;
       if (isDoubtful) log.warn({ addresses, reasons }, LONE_FOUNDING);
       if (founders === undefined) return { found: 'alone' };
-      options.founding?.(founders);
+      options.onBootstrap?.(founders);
       return { found: together(founders) };
     }
     restore.explain(answers, waitedMs);

@@ -1,0 +1,113 @@
+/** Builds and connects the parts of a server that serve clients: HTTP API, etcd's services, web page, budget and metrics. */
+import type { Member } from '@quorate/replica';
+import { provenUsers } from '../../auth/budget-users.js';
+import { Budget } from '../../budget/budget.js';
+import { VERSION_BODY } from '../../common/version.js';
+import type { Config } from '../../config/settings.js';
+import { ETCD_DEFAULTS } from '../../etcd/common/settings.js';
+import { EtcdEndpoint } from '../../etcd/transport/endpoint.js';
+import { Admission } from '../../http-api/admission.js';
+import { HttpApi } from '../../http-api/api.js';
+import { auditedForeign } from '../../http-api/audited.js';
+import { httpTraffic } from '../../http-api/http-traffic.js';
+import { HttpServer, type HttpServerOptions } from '../../listen/server.js';
+import { limitsOf, ServerSettings } from '../../live/server-settings.js';
+import { Metrics } from '../../metrics/metrics.js';
+import { Traffic } from '../../traffic/traffic.js';
+import { PageRoute } from '../../ui/server-route.js';
+import type { EtcdOptions } from '../etcd-options.js';
+import type { PortSecurity } from '../open-tls.js';
+import { openAudit, type ServerUsers } from '../open-users.js';
+import type { ServerModules } from './open-member.js';
+import type { Interfaces } from './running-server.js';
+
+/** Holds the member once it is open. Components that are created before the member use this object to reach it later. */
+export interface Opened {
+  member?: Member;
+}
+
+export interface Prepared {
+  readonly tls: PortSecurity;
+  readonly users: ServerUsers;
+  readonly opened: Opened;
+}
+
+interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
+  readonly metrics: Metrics;
+  readonly changing: ServerSettings;
+  /** The listen addresses for clients. */
+  readonly addresses: readonly string[];
+  readonly onFault: (error: unknown) => void;
+}
+
+/** Builds the parts that serve clients, which exist before the member. */
+export function assemble(
+  { tls, users, opened }: Prepared,
+  config: Config,
+  { log, offersSample, live }: ServerModules,
+  etcdOptions: EtcdOptions | undefined,
+): Assembled {
+  const metrics = new Metrics(() => opened.member);
+  const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
+  metrics.addCertificates(tls);
+  const admission = new Admission({
+    token: config.joinToken,
+    haveCertificates: tls.members?.requiresCertificate === true,
+  });
+  metrics.addUsers(users);
+  const traffic = new Traffic(users.callers, log, config);
+  const limits = limitsOf(config);
+  const api = new HttpApi(undefined, { limits, version: VERSION_BODY, metrics, admission, ...users, traffic, onFault });
+  metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
+  metrics.addHealth(api.health);
+  users.callers.isYielding = () => api.health.misplaced !== undefined;
+  const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
+  const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
+    metrics.requests.observe(method, path, status, seconds);
+  const budget = budgetOf(config, users);
+  metrics.addBudget(budget);
+  const etcd = new EtcdEndpoint({
+    settings,
+    budget,
+    receiveTimeoutMs: config.requestTimeoutMs,
+    ...users,
+    traffic,
+    observe,
+    onFault,
+  });
+  metrics.addCalls(etcd);
+  const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
+  const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, offersSample, onFault });
+  const http = new HttpServer(api, {
+    ...httpSettings(config),
+    budget,
+    isMember: (request) => admission.isProven(request),
+    tls: tls.http,
+    http2: (socket, head, onHttp) => etcd.accept(socket, head, onHttp),
+    isHttp2Ready: () => etcd.isAccepting,
+    gateway: (incoming, outgoing) => etcd.gateway.handle(incoming, outgoing),
+    page: (incoming, outgoing) => page.take(incoming, outgoing),
+    observe,
+    onExchange: httpTraffic(traffic),
+    onForeign: auditedForeign(users.audit),
+    onFault,
+  });
+  const changing = new ServerSettings(config, {
+    users,
+    traffic,
+    http,
+    limits,
+    quotaBytes: etcdOptions?.member.quotaBytes,
+    openAudit: (changed) => openAudit(changed, log),
+  });
+  return { api, http, etcd, page, metrics, changing, addresses, onFault };
+}
+
+function budgetOf({ requestsMax, connectionsMax, requestTimeoutMs }: Config, { callers }: ServerUsers): Budget {
+  return new Budget({ requestsMax, connectionsMax, receiveTimeoutMs: requestTimeoutMs, userOf: provenUsers(callers) });
+}
+
+function httpSettings(config: Config): HttpServerOptions {
+  const { bodyBytesMax, requestTimeoutMs, raftTimeoutMs, requestsMax, connectionsMax, origins, hosts } = config;
+  return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
+}
