@@ -127,7 +127,7 @@ export function sections(results: Results, rows: readonly Row[]): Readonly<Recor
         ...['longest wait, ms', 'calls rejected', 'puts doubled'].flatMap((name) => [`${name}: etcd`, 'Quorate']),
       ],
       FAULTS.map((fault) =>
-        [String(fault)].concat(
+        ([fault] as string[]).concat(
           both(failover[fault], (losses) => medianAndRange(waitsOf(losses))),
           both(failover[fault], totalOf('rejected')),
           both(failover[fault], totalOf('doubled')),

@@ -83,10 +83,11 @@ test('a delete of a range touches only that range, and many frozen views each ke
   });
 });
 
+const long = (index: number): string => key(index).padEnd(200, 'x');
+
 test('no separator keeps a long key that has left the tree', () => {
   fc.assert(
     fc.property(fc.constantFrom(1, 7, 64, 4_999), fc.integer({ min: 1, max: 4_999 }), (stride, count) => {
-      const long = (index: number): string => key(index).padEnd(200, 'x');
       const store = new Store(platform, { collectEvents: false });
       for (let index = 0; index < 5_000; index++) apply(store, put(long(index), ''));
       for (let step = 0; step < count; step++) apply(store, del(long((step * stride) % 5_000)));
