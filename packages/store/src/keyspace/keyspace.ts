@@ -285,7 +285,9 @@ export class Keyspace {
    * arrays take less than one byte per version.
    */
   get heapBytes(): number {
-    return this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count + this.slots.bytes;
+    return (
+      this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count + this.slots.reservedBytes
+    );
   }
 
   /** See Store.streamBytes. */

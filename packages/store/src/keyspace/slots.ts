@@ -12,11 +12,13 @@ import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
 import { Heap } from './heap.js';
 import type { RecordReader } from './record.js';
-import type { Tree } from './tree.js';
+import { rank, type Tree } from './tree.js';
 import { isTombstone, NO_VERSION } from './versions.js';
 
 /** Only limits below this prefix keep an index, so that other writes need not look for one. */
 export const LIMITS_PREFIX = 'quorate/limits/';
+/** '0' is the character after '/'. */
+const LIMITS_END = `${LIMITS_PREFIX.slice(0, -1)}0`;
 /** Most keys that a check visits instead of keeping an index. */
 const VISITED_MAX = 8;
 /** Maximum number of kept indexes. Beyond it all are dropped, and the next checks build those that they need. */
@@ -130,9 +132,23 @@ export class SlotIndexes {
   /** The prefixes of crowded indexes, and their share of CROWDED_BYTES_MAX. Some of them may be gone already. */
   #crowded: Key[] = [];
   #crowdedBytes = 0;
+  /** Undefined after a change below LIMITS_PREFIX. */
+  #keyCount: number | undefined;
 
   constructor(keys: SlotKeys) {
     this.#keys = keys;
+  }
+
+  /** Number of keys of all limits. */
+  get keyCount(): number {
+    const { tree, record } = this.#keys;
+    this.#keyCount ??= rank(tree.root, record.versions, LIMITS_END) - rank(tree.root, record.versions, LIMITS_PREFIX);
+    return this.#keyCount;
+  }
+
+  /** The heap bytes that the quota counts. Any key of a limit may get into an index, and the check that builds one cannot be refused. */
+  get reservedBytes(): number {
+    return Math.max(this.bytes, SLOT_BYTES * this.keyCount);
   }
 
   /** Returns the index of a limit. It is valid until the next write. */
@@ -184,7 +200,9 @@ export class SlotIndexes {
 
   /** Call this for every change of a single key. An `undone` change cannot be followed, because it restores an earlier order. */
   changed(key: Key, change: 'written' | 'deleted' | 'undone'): void {
-    if (this.#byPrefix.size === 0 || !key.startsWith(LIMITS_PREFIX)) return;
+    if (!key.startsWith(LIMITS_PREFIX)) return;
+    this.#keyCount = undefined;
+    if (this.#byPrefix.size === 0) return;
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
     const index = this.#byPrefix.get(prefix);
     const slot = index && slotOf(key, prefix.length);
@@ -201,6 +219,7 @@ export class SlotIndexes {
     const meets = (prefix: Key): boolean =>
       (range.key < prefix || range.key.startsWith(prefix)) && (end === undefined || end > prefix);
     if (!meets(LIMITS_PREFIX)) return;
+    this.#keyCount = undefined;
     for (const prefix of this.#byPrefix.keys()) if (meets(prefix)) this.#drop(prefix);
   }
 }

@@ -16,7 +16,7 @@ import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
 import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
-import { isSlot, SLOT_BYTES } from '../keyspace/slots.js';
+import { isSlot, LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
 import type { Platform } from '../model/platform.js';
 import {
@@ -189,7 +189,7 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   const sentBytes = update?.tokens === undefined ? value.length : BUCKET_BYTES_MAX;
   const newBytes = computation === 'increment' || takesSlot ? NUMBER_BYTES_MAX : sentBytes;
   cost.bytes += PUT_OVERHEAD_BYTES + keyBytes + keptBytes + newBytes;
-  cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (takesSlot ? SLOT_BYTES : 0);
+  cost.heapBytes += PUT_HEAP_BYTES + keyBytes + (takesSlot || key.startsWith(LIMITS_PREFIX) ? SLOT_BYTES : 0);
   cost.workBytes += workOfPut(operation, keptBytes);
   if (update !== undefined && lease !== NO_LEASE) addLease(cost);
   if (computation !== 'append' && computation !== 'merge' && newBytes <= SMALL_VALUE_BYTES_MAX) {

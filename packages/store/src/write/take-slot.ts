@@ -5,16 +5,13 @@
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspace/keyspace.js';
 import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '../keyspace/leases.js';
-import { LIMITS_PREFIX } from '../keyspace/slots.js';
-import { type Key, type KeyRange, type PutOperation, putOf } from '../model/types.js';
+import { type Key, type PutOperation, putOf } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 import type { Control } from './control.js';
 
 /** Approximate memory of a slot without its key. Its record, with the lease and a TTL as the value, takes about 20 bytes. */
 const TAKEN_BYTES: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
 const TAKEN_HEAP_BYTES: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
-/** '0' is the character after '/'. */
-const ALL_LIMITS: KeyRange = { key: LIMITS_PREFIX, rangeEnd: `${LIMITS_PREFIX.slice(0, -1)}0` };
 
 interface Usage {
   readonly bytes: number;
@@ -69,11 +66,11 @@ export function hasRoomForSlot(
   const usedBytes = store.bytes - store.historyBytes;
   if (usedBytes <= free.bytes && store.heapBytes <= free.heapBytes) return true;
   const { tree, versions, slots, keys } = store.keyspace;
-  const count = countLatest(tree.root, versions, ALL_LIMITS);
+  const count = slots.keyCount;
   // The put's key stands in for the keys of all slots. The store's totals bound the error if it is much longer than the others.
   const bytes = Math.min(count * (TAKEN_BYTES + key.length), usedBytes);
   const stringBytes = key.length > PACKED_BYTES_MAX ? Math.min(count * key.length, keys.stringBytes) : 0;
-  const heapBytes = count * TAKEN_HEAP_BYTES + slots.bytes + stringBytes;
+  const heapBytes = count * TAKEN_HEAP_BYTES + slots.reservedBytes + stringBytes;
   if (count === 0 || (bytes <= free.bytes && heapBytes <= free.heapBytes)) return true;
   if (update?.tokens !== undefined) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) > 0;
   // A limit that is reached gains no slot, and its caller needs the answer.

@@ -187,3 +187,15 @@ test('checks along the path of a few long keys keep indexes of a bounded size', 
   });
   assert.ok((sizes[0] ?? 0) > 100_000 && Math.max(...sizes) < 5_000_000, String(Math.max(...sizes)));
 });
+
+test('plain puts below a limit reserve the heap that its index will take, also in a loaded store', () => {
+  const store = newStore();
+  for (let slot = 0; slot < 2_000; slot++) store.apply({ operation: put(`${LIMIT}${slot}`, ''), limits: undefined });
+  for (const each of [store, load(serialise(store.freeze()))]) {
+    const { heapBytes } = each;
+    each.keyspace.slots.of(LIMIT);
+    assert.ok(each.keyspace.slots.bytes > 200_000 && each.heapBytes < heapBytes + 1_000);
+    each.apply({ operation: del(LIMIT, '\0'), limits: undefined });
+    assert.equal(each.keyspace.slots.reservedBytes, 0);
+  }
+});
