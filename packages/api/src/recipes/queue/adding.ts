@@ -129,7 +129,7 @@ async function write(
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
   if (ids.length === 0) return await certain(store, call, (bounds, again) => send(store, namedParts(again), bounds));
   const [receipts, names] = [Receipts.of(store, keys.name), ids.map((id) => keys.receipt(id))];
-  const compare = [names[0] as string, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
+  const compare = [...names, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
   const withReceipt = (): Promise<Certain<readonly PartResult[]>> => {
     const success = [...random.flatMap((job) => job.success), ...receipts.writing(names)];
     const last = { compare, success, failure: [] };

@@ -255,3 +255,19 @@ test('the only attempt counts when its lease runs out, even if the store still h
   await store.clock.advance(30_000);
   assert.deepEqual([starts, (await queue.get('a'))?.state], [1, 'failed']);
 });
+
+test('the repetition of a shared write adds nothing, even if its first job was removed meanwhile', async (t) => {
+  const store = testStore();
+  const [faults, queue, other] = [faultsOf(t, store), store.queue<number>('q'), store.another().queue<number>('q')];
+  const runs: number[] = [];
+  await queue.add(-1);
+  const calls = [0, 1, 2].map((value) => queue.add(value));
+  faults.beforeLoss = async () => {
+    for await (const { id, value } of other.jobs({ state: 'waiting' })) if (value === 1) await other.remove(id);
+    void other.work(({ value }) => runs.push(value));
+    await store.clock.advance(10);
+  };
+  await Promise.all(calls);
+  await store.clock.advance(1_000);
+  assert.deepEqual(runs, [-1, 0, 2]);
+});
