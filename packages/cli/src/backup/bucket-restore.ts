@@ -56,7 +56,8 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') requireSoundDates(catalog, read);
-      const seen = { timeline: read.timeline, uploadedIndex: read.state.appliedIndex };
+      const uploadedIndex = catalog.timelines.find(({ id }) => id === read.replaced)?.lastIndex;
+      const seen = { timeline: read.replaced, uploadedIndex };
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
       const generation = destination && (await archive.bucket.generation?.());

@@ -4,7 +4,7 @@
  *
  * All of this runs beside the replica's main loop, on timers and promises. The main loop never waits for it.
  */
-import type { MemberId } from '@quorate/raft';
+import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import { SIXTH_VERSION } from '@quorate/store';
 import type { Driver } from '../../core/driver.js';
 import { FIRST_VERSION } from '../../core/state/command-version.js';
@@ -51,7 +51,7 @@ export class ContinuousBackup {
   #uploader: Uploader | undefined;
   /** The timeline of `#uploader` and of `#known`. */
   #timeline: string | undefined;
-  /** The term in which this member leads. A member that is stopping keeps its last one. */
+  /** The term in which this member leads. A member that is stopping, or has no successor, keeps its last one. */
   #term: number | undefined;
   /** The latest progress of a leader with this member's destination. */
   #known: Progress | undefined;
@@ -110,13 +110,18 @@ export class ContinuousBackup {
     if (leader === this.#options.memberId) {
       if (replica.raft.term !== this.#term) this.#dropUploader();
       this.#term = replica.raft.term;
-    } else if (this.#isStopping && this.#mayUpload) {
+    } else if ((this.#isStopping || leader === NO_MEMBER) && this.#mayUpload) {
+      // A leader that has lost its majority may have no successor, as when the members are stopped one by one.
       this.#currentUploader().endAt(backlog.mark());
     } else {
-      this.#dropUploader();
-      this.#term = undefined;
+      this.#resign();
     }
     this.#lookSoon();
+  }
+
+  #resign(): void {
+    this.#dropUploader();
+    this.#term = undefined;
   }
 
   /** Takes another member's message. Content that this release cannot read is ignored, because the connection also carries Raft. */
@@ -206,8 +211,10 @@ export class ContinuousBackup {
     this.#followTimeline();
     if (this.#mayUpload) {
       const uploader = this.#currentUploader();
-      if (this.#finished !== undefined) uploader.hurry();
+      const isDeposed = replica.raft.role !== 'leader' && !this.#isStopping;
+      if (this.#finished !== undefined || isDeposed) uploader.hurry();
       uploader.poll();
+      if (isDeposed && uploader.isFinished) this.#resign();
     }
     const progress = this.#progress;
     // Without a timeline the backup begins with a full, and needs no earlier entry.

@@ -9,7 +9,7 @@ import { Doubts } from '../../../src/member/upload/doubts.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import type { VirtualMember } from '../../core/virtual-cluster.js';
-import { BackedUpCluster } from './support.js';
+import { BackedUpCluster, restored } from './support.js';
 
 const working: Interceptor = async (_operation, _name, perform) => perform();
 const failing: Interceptor = () => Promise.reject(new BucketError('unavailable', 'the bucket is down'));
@@ -138,6 +138,16 @@ test('a leader that stops uploads the rest of its term, and its successor sees n
   await backed.assertRestores();
   await backed.run(3_000);
   assert.deepEqual([backed.eventsOf('backup-forked'), backed.eventsOf('backup-incomplete')], [[], []]);
+});
+
+test('a leader whose followers have stopped uploads the rest of its term', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
+  await backed.write(3, 100);
+  const { leader } = backed;
+  for (const member of backed.cluster.members) if (member !== leader) member.kill();
+  await backed.until(() => backed.cluster.leader === undefined && backed.status(leader).pendingMs === 0, 10_000);
+  const { store } = await restored(backed.archive, { kind: 'latest' });
+  assert.equal(store.revision, leader.store.revision);
 });
 
 for (const [name, destination, problem] of [
