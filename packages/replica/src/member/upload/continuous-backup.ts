@@ -29,6 +29,8 @@ const UNRESTORED =
   'docs/operating/emergencies/everything-lost.md';
 /** Milliseconds for which the status repeats that warning, which a first start gets too. */
 const UNRESTORED_MS = 3_600_000;
+const OUT_OF_TIME = 'the time for stopping is over';
+const OUT_OF_OFFICE = 'only a leader with a majority can go on with the backup';
 
 const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 
@@ -185,12 +187,13 @@ export class ContinuousBackup {
 
   stop(): void {
     if (this.#isOver) return;
-    const { backlog, trace, replica } = this.#context;
-    const { problem } = this.#progress;
-    const { pendingMs } = backlog;
-    const isOwed = replica.raft.role === 'leader' || this.#uploader?.isFinished === false;
+    const { trace, replica } = this.#context;
+    const { problem, pendingMs } = this.status();
+    const uploader = this.#uploader;
+    const isOwed = replica.raft.role === 'leader' || uploader?.isComplete === false;
     if (this.#isStopping && isOwed && pendingMs > 0) {
-      trace.event('backup-incomplete', { pendingMs, problem: problem ?? 'the time for stopping is over' });
+      const reason = uploader?.isFinished === false ? OUT_OF_TIME : OUT_OF_OFFICE;
+      trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
     this.#isOver = true;
     this.#timer.stop();
@@ -214,7 +217,7 @@ export class ContinuousBackup {
       const isDeposed = replica.raft.role !== 'leader' && !this.#isStopping;
       if (this.#finished !== undefined || isDeposed) uploader.hurry();
       uploader.poll();
-      if (isDeposed && uploader.isFinished) this.#resign();
+      if (isDeposed && uploader.isFinished && uploader.isComplete) this.#resign();
     }
     const progress = this.#progress;
     // Without a timeline the backup begins with a full, and needs no earlier entry.

@@ -258,8 +258,13 @@ export class Uploader {
     if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
     if (this.#record === undefined || this.#base === 'assumed') return false;
     if (this.#isNoteDue || this.#running.has('note')) return false;
-    if (this.#base === 'present') return !this.#running.has('log') && (this.#log?.end.index ?? 0) >= this.#lastIndex;
+    if (this.#base === 'present') return !this.#running.has('log') && this.isComplete;
     return !this.#running.has('full') && !this.#mayTakeFull;
+  }
+
+  /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */
+  get isComplete(): boolean {
+    return this.#base === 'present' && (this.#log?.end.index ?? 0) >= this.#lastIndex;
   }
 
   end(): void {

@@ -150,6 +150,24 @@ test('a leader whose followers have stopped uploads the rest of its term', async
   assert.equal(store.revision, leader.store.revision);
 });
 
+test('a former leader that cannot upload the rest of its term says so when it stops', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 60_000 } });
+  await backed.write(3, 100);
+  const { leader } = backed;
+  const backup = backed.backupOf(leader);
+  backed.bucket.files.clear();
+  for (const member of backed.cluster.members) if (member !== leader) member.kill();
+  await backed.run(10_000);
+  const seen = { isFinished: false };
+  backup.beginStop();
+  backup.finish(() => {
+    seen.isFinished = true;
+  });
+  await backed.until(() => seen.isFinished);
+  backup.stop();
+  assert.equal(backed.eventsOf('backup-incomplete').length, 1);
+});
+
 for (const [name, destination, problem] of [
   ['no backup settings', undefined, /^the leader n\d uploads nothing/],
   ['another bucket', 's3://other', /^the leader n\d uploads to s3:\/\/other/],
