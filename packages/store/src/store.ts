@@ -47,6 +47,7 @@ import {
   type KeyValue,
   type LeaseId,
   type LeaseInfo,
+  type Operation,
   type PutOperation,
   type RaiseRevisionOperation,
   type RangeOperation,
@@ -316,7 +317,7 @@ export class Store extends LeaseQueries {
     let response: Response;
     switch (operation.kind) {
       case 'put':
-        response = writer.checkPut(operation) ?? writer.put(operation);
+        response = this.#scanRefusal(operation) ?? writer.checkPut(operation) ?? writer.put(operation);
         break;
       case 'delete':
         response = writer.delete(operation);
@@ -399,8 +400,13 @@ export class Store extends LeaseQueries {
     return { response, events, isPartial, deferred, hasTooManyEvents };
   }
 
+  #scanRefusal(operation: Operation): Response | undefined {
+    return scansTooMuch(operation, this.keyspace, this.clusterVersion) ? refusal('too-many-operations') : undefined;
+  }
+
   #transaction(writer: Writer, operation: TxnOperation): Response {
-    if (scansTooMuch(operation, this.keyspace, this.clusterVersion)) return refusal('too-many-operations');
+    const refused = this.#scanRefusal(operation);
+    if (refused !== undefined) return refused;
     const path = choosePath(operation, this.keyspace);
     return writer.checkTransaction(operation, path) ?? writer.transaction(operation, path);
   }

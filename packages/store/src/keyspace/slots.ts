@@ -21,6 +21,8 @@ export const LIMITS_PREFIX = 'quorate/limits/';
 const LIMITS_END = `${LIMITS_PREFIX.slice(0, -1)}0`;
 /** Most keys that a check visits instead of keeping an index. */
 const VISITED_MAX = 8;
+/** Most keys that the leader visits for a check that it has not proposed yet. That work is not spread over turns. */
+const EARLY_VISITS_MAX = 64;
 /** Maximum number of kept indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
 /**
@@ -45,6 +47,10 @@ function slotOf(key: Key, at: number): number | undefined {
   const digits = key.slice(at);
   const number = /^(?:0|[1-9]\d*)$/.test(digits) ? Number(digits) : undefined;
   return Number.isSafeInteger(number) ? number : undefined;
+}
+
+export function mayKeepIndex(prefix: Key): boolean {
+  return prefix.startsWith(LIMITS_PREFIX) && prefix.endsWith('/');
 }
 
 /** Whether a key is a slot of some limit. */
@@ -153,17 +159,22 @@ export class SlotIndexes {
 
   /** Returns the index of a limit. It is valid until the next write. */
   of(prefix: Key): SlotIndex {
-    return this.#byPrefix.get(prefix) ?? this.#build(prefix);
+    return this.#byPrefix.get(prefix) ?? (this.#build(prefix, Number.POSITIVE_INFINITY) as SlotIndex);
   }
 
-  #build(prefix: Key): SlotIndex {
+  /** Like of(), but returns undefined if the index would take long to build. */
+  atHand(prefix: Key): SlotIndex | undefined {
+    return this.#byPrefix.get(prefix) ?? this.#build(prefix, EARLY_VISITS_MAX);
+  }
+
+  #build(prefix: Key, visitsMax: number): SlotIndex | undefined {
     const { tree, record } = this.#keys;
     const found: { readonly slot: number; readonly revision: number; readonly order: number }[] = [];
     let visited = 0;
     const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
     for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
       if (isTombstone(version)) continue;
-      visited++;
+      if (++visited > visitsMax) return undefined;
       const slot = slotOf(record.versions.key(version), prefix.length);
       if (slot === undefined) continue;
       record.read(version);
@@ -174,7 +185,7 @@ export class SlotIndexes {
     found.sort((one, other) => one.revision - other.revision || one.order - other.order);
     for (const { slot } of found) index.written(slot);
     index.isCrowded = visited - found.length > VISITED_MAX / 2;
-    if (visited <= VISITED_MAX || !prefix.startsWith(LIMITS_PREFIX) || !prefix.endsWith('/')) return index;
+    if (visited <= VISITED_MAX || !mayKeepIndex(prefix)) return index;
     if (this.#byPrefix.size >= INDEXES_MAX) this.forget({ key: LIMITS_PREFIX, rangeEnd: '\0' });
     if (index.isCrowded) this.#admitCrowded(prefix);
     this.#byPrefix.set(prefix, index);

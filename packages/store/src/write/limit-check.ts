@@ -6,15 +6,19 @@ import { decideSlot, type LimitDecision } from './take-slot.js';
 import { decideToken } from './take-token.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
-/** Returns undefined if the put checks no limit. */
+/** Returns undefined if the put checks no limit, or if `lookUp` does not find the limit's index. */
 export function decideLimit(
   keyspace: Keyspace,
   time: Pick<Control, 'leftMs'>,
   put: PutOperation,
+  lookUp: 'of' | 'atHand' = 'of',
 ): LimitDecision | undefined {
   if (put.update === undefined) return undefined;
   const { slots, tokens, ttlMs } = put.update;
-  if (slots !== undefined) return decideSlot(keyspace, time, put, { slots, ttlMs });
+  if (slots !== undefined) {
+    const index = keyspace.slots[lookUp](put.key);
+    return index && decideSlot(keyspace, time, put, { slots, ttlMs }, index);
+  }
   return tokens === undefined ? undefined : decideToken(keyspace, time, put, { tokens, ttlMs });
 }
 
@@ -39,7 +43,7 @@ export function limitReached(store: Limited, { operation, author }: Command, tim
   const nowMs = Math.max(timeMs, store.timeMs);
   const time = { leftMs: ({ lease }: LeaseInfo): number => (store.lease(lease)?.deadlineMs ?? 0) - nowMs };
   const refusalOf = (put: Command['operation'] | Operation): Response | undefined => {
-    const decision = put.kind === 'put' ? decideLimit(keyspace, time, put) : undefined;
+    const decision = put.kind === 'put' ? decideLimit(keyspace, time, put, 'atHand') : undefined;
     if (decision === undefined || decision.put !== undefined) return undefined;
     return { kind: 'put', revision, previous: undefined, value: decision.value };
   };

@@ -3,8 +3,8 @@
  * kilobytes may name the same keys thousands of times.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { slotRange } from '../keyspace/slots.js';
-import type { Key, KeyRange, TxnOperation } from '../model/types.js';
+import { mayKeepIndex, slotRange } from '../keyspace/slots.js';
+import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 
 /** So many keys take about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
@@ -16,6 +16,8 @@ const MANY_SCANS = 128;
 const SPARSE_WEIGHT = 8;
 /** A slot of a rate limit is parsed and sorted, which takes as long as so many plain visits of a key. */
 const SLOT_WEIGHT = 4;
+/** Most keys in the limits of one write that keep no index. Each check sorts those keys, in memory that no quota counts. */
+const UNINDEXED_KEYS_MAX = 16_384;
 /** Bytes of a compared value that take as long as the visit of its key. */
 const VALUE_BYTES = 256;
 
@@ -61,9 +63,24 @@ export function totalWork(scans: readonly Scan[], workOf: (scan: Scan) => number
   return total;
 }
 
+function unindexedKeys(operation: Operation, keyspace: Keyspace): number {
+  if (operation.kind === 'txn') {
+    let keys = 0;
+    for (const nested of operation.success) keys += unindexedKeys(nested, keyspace);
+    for (const nested of operation.failure) keys += unindexedKeys(nested, keyspace);
+    return keys;
+  }
+  if (operation.kind !== 'put' || operation.update?.slots === undefined || mayKeepIndex(operation.key)) return 0;
+  return countLatest(keyspace.tree.root, keyspace.versions, slotRange(operation.key));
+}
+
 /** Only live keys count here, because members differ in the deleted keys that they still hold. */
-export function scansTooMuch(txn: TxnOperation, { tree, versions }: Keyspace, clusterVersion: number): boolean {
-  const scans = clusterVersion < SCAN_LIMIT_VERSION ? [] : scansOf(txn);
+export function scansTooMuch(operation: Operation, keyspace: Keyspace, clusterVersion: number): boolean {
+  if (clusterVersion < SCAN_LIMIT_VERSION) return false;
+  if (unindexedKeys(operation, keyspace) > UNINDEXED_KEYS_MAX) return true;
+  if (operation.kind !== 'txn') return false;
+  const { tree, versions } = keyspace;
+  const scans = scansOf(operation);
   const factor = scans.length > MANY_SCANS ? SPARSE_WEIGHT : 1;
   return (
     scans.length > 1 &&

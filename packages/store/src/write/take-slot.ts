@@ -5,6 +5,7 @@
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
 import { KEY_OVERHEAD_BYTES, type Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspace/keyspace.js';
 import { PACKED_LEASE_BYTES, PACKED_LEASE_HEAP_BYTES } from '../keyspace/leases.js';
+import type { SlotIndex } from '../keyspace/slots.js';
 import { type Key, type PutOperation, putOf } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 import type { Control } from './control.js';
@@ -37,8 +38,8 @@ export function decideSlot(
   time: Pick<Control, 'leftMs'>,
   { key: prefix, lease }: PutOperation,
   { slots, ttlMs }: { readonly slots: number; readonly ttlMs: number },
+  { size, oldest, lowestFree }: SlotIndex,
 ): LimitDecision {
-  const { size, oldest, lowestFree } = keyspace.slots.of(prefix);
   // A slot's value is its TTL, from which clients without this operation tell how long to wait.
   const take = (key: Key, free: number): LimitDecision => ({
     put: putOf(key, textBytes(ttlMs), { lease, update: { computation: undefined, ttlMs } }),
@@ -73,6 +74,6 @@ export function hasRoomForSlot(
   const heapBytes = count * TAKEN_HEAP_BYTES + slots.reservedBytes + stringBytes;
   if (count === 0 || (bytes <= free.bytes && heapBytes <= free.heapBytes)) return true;
   if (update?.tokens !== undefined) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) > 0;
-  // A limit that is reached gains no slot, and its caller needs the answer.
-  return update?.slots !== undefined && slots.of(key).size >= update.slots;
+  // A limit that is reached gains no slot, and its caller needs the answer. Applying the check builds an index that is not at hand.
+  return update?.slots !== undefined && (slots.atHand(key)?.size ?? update.slots) >= update.slots;
 }

@@ -7,6 +7,7 @@ import * as fc from 'fast-check';
 import { type Command, costOf, decodeCommand, encodeCommand, type PutOperation, Store } from '../../src/index.js';
 import { comparable } from '../../src/reference/model-format.js';
 import { StoreModel } from '../../src/reference/store-model.js';
+import { limitReached } from '../../src/write/limit-check.js';
 
 const LIMIT = 'quorate/limits/a/';
 let lastLease = 0n;
@@ -198,4 +199,18 @@ test('plain puts below a limit reserve the heap that its index will take, also i
     each.apply({ operation: del(LIMIT, '\0'), limits: undefined });
     assert.equal(each.keyspace.slots.reservedBytes, 0);
   }
+});
+
+test('the leader builds no large index before it proposes, and a limit that keeps none is bounded', () => {
+  const store = newStore();
+  store.raiseClusterVersion(7);
+  const apply = (operation: Command['operation']) => store.apply({ operation, limits: undefined, timeMs: 0 }).response;
+  const early = () => limitReached(store, { operation: take(1), limits: undefined }, 0);
+  for (let slot = 0; slot < 100; slot++) apply(put(`${LIMIT}${slot}`, ''));
+  assert.equal(early(), undefined);
+  assert.ok(check(store, take(1)) < 0 && early() !== undefined);
+  for (let slot = 0; slot < 16_384; slot++) apply(put(`own/${slot}`, ''));
+  assert.equal(check(store, take(20_000, 1_000, 'own/')), 3_615);
+  for (const operation of [take(20_000, 1_000, 'own/'), txn([], [take(20_000, 1_000, 'own/')])])
+    assert.deepEqual(apply(operation), { kind: 'error', code: 'too-many-operations' });
 });
