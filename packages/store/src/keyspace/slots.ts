@@ -7,7 +7,6 @@
  *
  * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
  */
-import { COMPARE_WORK_BYTES } from '../model/options.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
 import { Heap } from './heap.js';
@@ -33,6 +32,10 @@ const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
 const FREE_PER_TAKEN_MAX = 4;
 const FREE_KEPT = 64;
+/** Digits of the largest safe integer. Parsing a longer number would take time that no bound counts. */
+const DIGITS_MAX = 16;
+/** Work of parsing, sorting and indexing one key, as bytes of a turn. */
+const INDEXING_WORK_BYTES = 64;
 /** Estimated heap bytes of an index, and of each slot in it. */
 const INDEX_BYTES = 640;
 export const SLOT_BYTES = 112;
@@ -44,6 +47,7 @@ export function slotRange(prefix: Key): KeyRange {
 
 /** Returns the number that follows the first `at` characters of a key, or undefined if the key is no slot. */
 function slotOf(key: Key, at: number): number | undefined {
+  if (key.length - at > DIGITS_MAX) return undefined;
   const digits = key.slice(at);
   const number = /^(?:0|[1-9]\d*)$/.test(digits) ? Number(digits) : undefined;
   return Number.isSafeInteger(number) ? number : undefined;
@@ -180,7 +184,7 @@ export class SlotIndexes {
       record.read(version);
       found.push({ slot, revision: record.modRevision, order: record.order });
     }
-    this.#keys.workBytes += visited * COMPARE_WORK_BYTES;
+    this.#keys.workBytes += visited * INDEXING_WORK_BYTES;
     const index = new SlotIndex();
     found.sort((one, other) => one.revision - other.revision || one.order - other.order);
     for (const { slot } of found) index.written(slot);

@@ -214,3 +214,17 @@ test('the leader builds no large index before it proposes, and a limit that keep
   for (const operation of [take(20_000, 1_000, 'own/'), txn([], [take(20_000, 1_000, 'own/')])])
     assert.deepEqual(apply(operation), { kind: 'error', code: 'too-many-operations' });
 });
+
+test('a long number is no slot and is not parsed, and a large index ends its turn', (t) => {
+  const store = newStore();
+  const apply = (key: string) => store.apply({ operation: put(key, ''), limits: undefined });
+  for (const number of [Number.MAX_SAFE_INTEGER, '1'.repeat(100_000)]) apply(`${LIMIT}${number}`);
+  const { mock } = t.mock.method(Number, 'isSafeInteger');
+  assert.equal(store.keyspace.slots.of(LIMIT).size, 1);
+  assert.equal(mock.callCount(), 1);
+  mock.restore();
+  for (let slot = 0; slot < 16_384; slot++) apply(`own/${slot}`);
+  const { workBytes } = store.keyspace;
+  store.keyspace.slots.of('own/');
+  assert.ok(store.keyspace.workBytes - workBytes >= 2 ** 20);
+});
