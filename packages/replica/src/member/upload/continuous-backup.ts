@@ -191,7 +191,7 @@ export class ContinuousBackup {
     const { problem, pendingMs } = this.status();
     const uploader = this.#uploader;
     const isOwed = replica.raft.role === 'leader' || uploader?.isComplete === false;
-    if (this.#isStopping && isOwed && pendingMs > 0) {
+    if (this.#isStopping && isOwed && (pendingMs > 0 || uploader?.hasKnownBase === false)) {
       const reason = uploader?.isFinished === false ? OUT_OF_TIME : OUT_OF_OFFICE;
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }

@@ -99,6 +99,8 @@ export class Uploader {
   /** Undefined while the log waits for a full to begin. */
   #log: LogUpload | undefined;
   #base: 'assumed' | 'present' | 'missing' = 'missing';
+  /** Whether the previous leader has reported a base. */
+  readonly #wasOk: boolean;
   /** Reading of the clock when the base was found missing. */
   #baselessMs: number | undefined;
   #uploadedIndex = 0;
@@ -181,7 +183,8 @@ export class Uploader {
     this.#dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     this.#uploadedIndex = uploadedIndex;
     this.#lastWriter = known?.writer;
-    if (known?.state === 'ok') this.#base = 'assumed';
+    this.#wasOk = known?.state === 'ok';
+    if (this.#wasOk) this.#base = 'assumed';
   }
 
   /** Starts the tasks that are due. */
@@ -265,6 +268,11 @@ export class Uploader {
   /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */
   get isComplete(): boolean {
     return this.#base === 'present' && (this.#log?.end.index ?? 0) >= this.#lastIndex;
+  }
+
+  /** Whether a leader has seen the full that the uploaded entries need. Until then, even those may not be restorable. */
+  get hasKnownBase(): boolean {
+    return this.#base === 'present' || (this.#base === 'assumed' && this.#wasOk);
   }
 
   end(): void {

@@ -168,6 +168,22 @@ test('a former leader that cannot upload the rest of its term says so when it st
   assert.equal(backed.eventsOf('backup-incomplete').length, 1);
 });
 
+test('a leader that stops before it has seen the first full says so, although the log is uploaded', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  const never = new Promise<never>(() => {});
+  backed.bucket.intercept = async (operation, name, perform) =>
+    operation === 'put' && name.includes('/full/') ? never : perform();
+  await backed.write(3, 1_500);
+  backed.leader.kill();
+  const hasContinued = () => backed.cluster.leader !== undefined && backed.status().uploadedIndex > 0;
+  backed.bucket.intercept = async (_operation, _name, perform) => (hasContinued() ? never : perform());
+  await backed.until(hasContinued);
+  assert.equal(backed.status().pendingMs, 0);
+  backed.backupOf().beginStop();
+  backed.backupOf().stop();
+  assert.equal(backed.eventsOf('backup-incomplete').length, 1);
+});
+
 for (const [name, destination, problem] of [
   ['no backup settings', undefined, /^the leader n\d uploads nothing/],
   ['another bucket', 's3://other', /^the leader n\d uploads to s3:\/\/other/],
