@@ -4,7 +4,7 @@ import type { LoneFigures } from './lone-requests.js';
 import { FAULTS, type Fault, type Loss } from './member-loss.js';
 import { median, medianAndRange, shown } from './statistics.js';
 import { SYSTEMS, type SystemName } from './systems.js';
-import { type Figures, type Row, SUMMARY_ROW, type Throughput } from './throughput.js';
+import { type Figures, type Row, SUMMARY_ROWS, type Throughput } from './throughput.js';
 
 export type Pair<T> = Readonly<Record<SystemName, T>>;
 
@@ -92,8 +92,10 @@ function totalOf(field: 'rejected' | 'doubled'): (losses: readonly Loss[]) => st
 
 /** The README's table. It shows where Quorate is behind, too. */
 function summary({ throughput, failover, lone }: Results): string {
-  const rounds = throughput[SUMMARY_ROW.name];
-  const puts = (stage: keyof Throughput): string[] => (rounds === undefined ? [] : medians(rounds, stage, 'perSecond'));
+  const puts = (stage: keyof Throughput): string[] => {
+    const rounds = throughput[SUMMARY_ROWS[stage].name];
+    return rounds === undefined ? [] : medians(rounds, stage, 'perSecond');
+  };
   const idle = (figure: 'putMs' | 'residentMB', digits: number): string[] =>
     SYSTEMS.flatMap((system) => {
       const found = lone?.find(({ name }) => name.toLowerCase() === system);
@@ -103,7 +105,7 @@ function summary({ throughput, failover, lone }: Results): string {
     ['three members', 'etcd', 'Quorate'],
     [
       ['puts of random keys a second, 64 at once', ...puts('warm')],
-      ['the same in the first second after a start', ...puts('cold')],
+      ['puts in the first second after a start, one at a time', ...puts('cold')],
       ['a lone put, ms', ...idle('putMs', 1)],
       [
         "a program's longest wait when the leader is killed, ms",

@@ -31,12 +31,15 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
   return { name, workload, inFlight, security };
 }
 
-/** The row of the README. */
-export const SUMMARY_ROW: Row = rowOf(RANDOM_PUTS, 64);
+/** The README's row for each stage. */
+export const SUMMARY_ROWS: Readonly<Record<'warm' | 'cold', Row>> = {
+  warm: rowOf(RANDOM_PUTS, 64),
+  cold: rowOf(PUTS, 1),
+};
 
 /** The rows of docs/reference/benchmarks.md. */
 const PUBLISHED_ROWS: readonly Row[] = [
-  SUMMARY_ROW,
+  SUMMARY_ROWS.warm,
   ...[PUTS, READS].flatMap((workload) => IN_FLIGHT.map((inFlight) => rowOf(workload, inFlight))),
   rowOf(RANGES, 64),
   ...[PUTS, READS].map((workload) => rowOf(workload, 64, 'users')),

@@ -17,6 +17,7 @@ function losses(rejected: number, ...waitsMs: number[]) {
 const RESULTS: Results = {
   setup: 'a machine',
   throughput: {
+    'put, 1 in flight': [{ etcd: rates(900, 1), quorate: rates(500, 1) }],
     'put of random keys, 64 in flight': [
       { etcd: rates(1_000, 1_000), quorate: rates(500, 4_000) },
       { etcd: rates(2_000, 2_000), quorate: rates(1_400, 4_000) },
@@ -38,7 +39,7 @@ function assertLine(section: string, line: string): void {
 
 test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
   assertLine('summary', '| puts of random keys a second, 64 at once | 2,000 | 4,000 |');
-  assertLine('summary', '| the same in the first second after a start | 2,000 | 1,400 |');
+  assertLine('summary', '| puts in the first second after a start, one at a time | 900 | 500 |');
   assertLine(
     'throughput',
     '| put of random keys, 64 in flight | 2,000 | 1,400 | 0.6 (0.5-0.7) | 2,000 | 4,000 | 3.0 (2.0-4.0) | 3 |',
