@@ -1,4 +1,4 @@
-/** What a protocol server needs of a running member, for this repository's own packages: doors, failures, limits and reports. */
+/** The parts of a running member that a protocol server needs, for this repository's own packages: doors, failures, limits and reports. */
 
 export { CHECK_INTERVAL_MS } from './core/checks/schedule.js';
 export { failure, failureToCatchUp, inDoubt, type Result } from './core/common/failure.js';

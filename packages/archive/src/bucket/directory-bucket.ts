@@ -221,8 +221,8 @@ export class DirectoryBucket implements Bucket {
   }
 
   /**
-   * A directory that has vanished is not created again, and an unused or older one in its place is not written to. Its disk is probably not mounted,
-   * and the new files would be hidden once it is.
+   * A directory that has vanished is not created again, and an unused or older one in its place is not written to. Its disk is probably not
+   * mounted, and the new files would be hidden once it is.
    */
   async #checkRoot(): Promise<void> {
     const root = this.#root;
@@ -237,14 +237,17 @@ export class DirectoryBucket implements Bucket {
     const identity = `${identityOf(found)}:${last}`;
     if (identity === this.#identity) return;
     // A disk that is mounted again may have another device number.
-    const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(root, name)))));
-    const isUsed = signs.some((sign) => sign !== undefined);
-    const isCurrent = last === undefined || last === 0 ? isUsed : Math.max(...(await this.#generations())) >= last;
+    const isCurrent = last ? Math.max(...(await this.#generations())) >= last : await this.#isUsed();
     if (isCurrent) this.#identity = identity;
     else if (this.#identity !== undefined || last !== undefined) {
       const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION}${last}` : `the folder ${INCOMING}`} in it to go on there`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
     }
+  }
+
+  async #isUsed(): Promise<boolean> {
+    const signs = await Promise.all(SIGNS_OF_USE.map((name) => ifExists(stat(join(this.#root, name)))));
+    return signs.some((sign) => sign !== undefined);
   }
 
   async #generations(): Promise<number[]> {

@@ -56,13 +56,15 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') requireSoundDates(catalog, read);
-      const uploadedIndex = catalog.timelines.find(({ id }) => id === read.replaced)?.lastIndex;
-      const seen = { timeline: read.replaced, uploadedIndex };
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
-      const generation = destination && (await archive.bucket.generation?.());
-      if (destination !== undefined)
-        await new PlaceNote(destination.dir, archive.bucket.url).write({ ...seen, generation });
+      if (destination !== undefined) {
+        await new PlaceNote(destination.dir, archive.bucket.url).write({
+          timeline: read.replaced,
+          uploadedIndex: catalog.timelines.find(({ id }) => id === read.replaced)?.lastIndex,
+          generation: await archive.bucket.generation?.(),
+        });
+      }
       const isMove = made !== undefined && target.kind === 'latest';
       const found = isMove ? await noteLatest(archive, read) : [];
       if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);

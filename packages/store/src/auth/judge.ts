@@ -75,7 +75,7 @@ export class Judge {
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
   readonly #verdicts = new LeaseVerdicts(() => this.#leases.lazyDeletions?.() ?? 0);
-  /** What the current check assumes of a lease once it has used up `#charsLeft`. */
+  /** The verdict that the current check assumes for a lease once it has used up `#charsLeft`. */
   #assumption: 'allowed' | 'denied' | undefined;
   #charsLeft = 0;
 

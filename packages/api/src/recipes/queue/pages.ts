@@ -2,7 +2,8 @@
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
  * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
  *
- * Quorate leaves out the delayed jobs and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so each page is filtered here too.
+ * Quorate leaves out the delayed jobs and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so
+ * each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../arguments/call-options.js';

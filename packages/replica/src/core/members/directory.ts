@@ -22,7 +22,7 @@ import { type CheckRecord, withinConfig } from './check-record.js';
 import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
-import { type Branch, isTimeline, PLACE, type Place, type Timeline, withPlace } from './timeline.js';
+import { type Branch, isPlace, isTimeline, type Place, type Timeline, withPlace } from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -98,7 +98,7 @@ export const PUBLICATION: Shape<Publication> = {
   instance: [isText],
   firstVoters: [(value) => Array.isArray(value) && value.every((voter) => hasShape(voter, FIRST_VOTER))],
   timeline: [isTimeline],
-  place: [(value) => hasShape(value, PLACE)],
+  place: [isPlace],
 };
 
 const RECORDED: Shape<RecordedMember> = {

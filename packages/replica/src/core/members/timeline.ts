@@ -38,7 +38,7 @@ export function withPlace(places: readonly Place[], place: Place): readonly Plac
   return [...places.filter(({ url }) => url !== place.url), place].slice(-PLACES_MAX);
 }
 
-export const PLACE: Shape<Place> = { url: isText, generation: isInteger };
+export const isPlace: Check = (value) => hasShape<Place>(value, { url: isText, generation: isInteger });
 
 const isId: Check = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
 const BRANCH: Shape<Branch> = { id: isId, index: isInteger };

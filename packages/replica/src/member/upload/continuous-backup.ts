@@ -30,7 +30,7 @@ const UNRESTORED =
 /** Milliseconds for which the status repeats that warning, which a first start gets too. */
 const UNRESTORED_MS = 3_600_000;
 const OUT_OF_TIME = 'the time for stopping is over';
-const OUT_OF_OFFICE = 'only a leader with a majority can go on with the backup';
+const NO_MAJORITY = 'only a leader with a majority can go on with the backup';
 
 const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 
@@ -192,7 +192,7 @@ export class ContinuousBackup {
     const uploader = this.#uploader;
     const isOwed = replica.raft.role === 'leader' || uploader?.isComplete === false;
     if (this.#isStopping && isOwed && (pendingMs > 0 || uploader?.hasKnownBase === false)) {
-      const reason = uploader?.isFinished === false ? OUT_OF_TIME : OUT_OF_OFFICE;
+      const reason = uploader?.isFinished === false ? OUT_OF_TIME : NO_MAJORITY;
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
     this.#isOver = true;
