@@ -174,7 +174,7 @@ export class Judge {
       const isShared = this.#clusters.filter(({ timelines }) => timelines.has(timeline)).length > 1;
       const choices: ReadOptions[] = [
         { timeline },
-        ...(isShared ? fulls : []).map(({ name, writer }) => ({ full: name, writers: [writer] })),
+        ...(isShared ? fulls : []).map(({ name, writer }) => ({ timeline, full: name, writers: [writer] })),
       ];
       for (const choice of choices) {
         const outcome = await tried(view, target, choice);
