@@ -58,6 +58,7 @@ export type { Fork } from './read/forks.js';
 export { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, inheritedDisputes, type Kin, kinOf, missedWrites } from './read/lineage.js';
 export type { ReadOptions, Target } from './read/plan.js';
+export { reaches, type Upload } from './read/reaches.js';
 export { Reading } from './read/reading.js';
 export { notedDamage, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';

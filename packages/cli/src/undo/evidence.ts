@@ -3,8 +3,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
   type Catalog,
-  listFulls,
   openArchive,
+  reaches,
   readCatalog,
   readTimelines,
   type Timeline,
@@ -77,25 +77,14 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
         forces,
         doubt: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
-    const isCompared = uploadedIndex > 0 && (await hasLastFile(archive, timeline, writer, uploadedIndex, signal));
+    // The leader may be writing to another place, such as a bare mount point. A leader of release 0.6.0 names no writer.
+    const upload = { timeline, index: uploadedIndex, writer };
+    const isCompared = uploadedIndex > 0 && (writer === undefined || (await reaches(archive, upload, signal)));
     return { forces, doubt: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
     return { forces, doubt: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
   }
-}
-
-/** The leader may be writing to another place, such as a bare mount point. A leader of release 0.6.0 names no writer. */
-async function hasLastFile(
-  archive: Archive,
-  timeline: string,
-  writer: string | undefined,
-  index: number,
-  signal: AbortSignal,
-): Promise<boolean> {
-  if (writer === undefined) return true;
-  for await (const file of archive.listLogs(timeline, index - 1, signal)) if (file.writer === writer) return true;
-  return (await listFulls(archive, timeline, signal)).some((full) => full.writer === writer && full.index >= index);
 }
 
 async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Evidence> {

@@ -132,10 +132,14 @@ export class ContinuousBackup {
     const message = decodeProgress(frame.subarray(1));
     if (message === undefined || this.#isOver) return;
     keeps.hear(from, message.keepMs);
-    if (from !== replica.raft.leader) return;
+    if (from !== replica.raft.leader) {
+      if (message.noted && message.destination === this.#options.destination) this.#uploader?.hear(message.noted);
+      return;
+    }
     if (clock.nowMs() - this.#repliedMs >= limits.progressMs) {
       this.#repliedMs = clock.nowMs();
-      this.#sendTo(from, NOTHING);
+      const { timeline, uploadedIndex: index, writer } = this.#context.placeNote?.seen ?? {};
+      this.#sendTo(from, { ...NOTHING, noted: timeline && index && writer ? { timeline, index, writer } : undefined });
     }
     this.#heard = message;
     this.#heardMs = clock.nowMs();
@@ -233,12 +237,12 @@ export class ContinuousBackup {
   }
 
   /** Notes the progress from time to time, and before `finished` is called. */
-  #note({ timeline, uploadedIndex }: Progress, finished: (() => void) | undefined): void {
+  #note({ timeline, uploadedIndex, writer }: Progress, finished: (() => void) | undefined): void {
     const { placeNote, clock, limits } = this.#context;
     if (placeNote === undefined) return finished?.();
     if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#notedMs < limits.progressMs)) return;
     this.#notedMs = clock.nowMs();
-    void placeNote.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex }).then(finished);
+    void placeNote.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
   }
 
   #pauseMs({ state }: Progress): number {
@@ -339,7 +343,7 @@ export class ContinuousBackup {
     for (const { id } of replica.peers) this.#sendTo(id, progress);
   }
 
-  #sendTo(id: MemberId, progress: Progress): void {
+  #sendTo(id: MemberId, progress: Progress & Pick<ProgressMessage, 'noted'>): void {
     const { network, limits, archive } = this.#context;
     const own = { destination: this.#options.destination, keyId: archive.keyId, keepMs: Math.ceil(limits.keepMs) };
     network.send(

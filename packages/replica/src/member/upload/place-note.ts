@@ -14,11 +14,18 @@ export interface Seen {
   readonly generation?: number | undefined;
   readonly timeline?: string | undefined;
   readonly uploadedIndex?: number | undefined;
+  readonly writer?: string | undefined;
 }
 
 type Noted = Seen & { readonly url: string };
 
-const NOTED: Shape<Noted> = { url: isText, generation: [isInteger], timeline: [isText], uploadedIndex: [isInteger] };
+const NOTED: Shape<Noted> = {
+  url: isText,
+  generation: [isInteger],
+  timeline: [isText],
+  uploadedIndex: [isInteger],
+  writer: [isText],
+};
 
 export class PlaceNote {
   readonly #file: string;

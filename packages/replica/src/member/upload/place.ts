@@ -2,7 +2,7 @@
  * Remembers the directory that holds a `file://` backup. An empty or older directory at its URL is then a mount point without its disk. Files
  * that were written into it would be hidden by the mount, and would pass for the backup at each later start without the disk.
  */
-import { isFinished, listFulls } from '@quorate/archive';
+import { isFinished, listFulls, reaches, type Upload } from '@quorate/archive';
 import { SEVENTH_VERSION } from '@quorate/store';
 import { encodePublication } from '../../core/members/directory.js';
 import type { LeaderContext } from './context.js';
@@ -20,10 +20,37 @@ export async function isShort(context: LeaderContext, heardIndex: number): Promi
   const index = Math.max(heardIndex, timeline === id ? uploadedIndex : 0);
   if (id === undefined || index === 0) return false;
   return await attempts.repeated(async (signal) => {
-    for await (const file of archive.listLogs(id, index - 1, signal)) if (file.last >= index) return false;
-    if ((await listFulls(archive, id, signal)).some((full) => isFinished(full) && full.index >= index)) return false;
+    if (await reaches(archive, { timeline: id, index }, signal)) return false;
     return directory.timeline === undefined || (await orFault(archive.readTimeline(id, signal))) !== undefined;
   });
+}
+
+/** The uploads of earlier leaders that followers have noted. A leader with a new disk has no note of its own. */
+export class FollowersNotes {
+  #highest: Upload | undefined;
+  #checkedIndex = 0;
+
+  hear(noted: Upload): void {
+    if (noted.index > (this.#highest?.index ?? 0)) this.#highest = noted;
+  }
+
+  /** `foundIndex` is the timeline's last index at the takeover. */
+  isDue(foundIndex: number): boolean {
+    return (this.#highest?.index ?? 0) > Math.max(foundIndex, this.#checkedIndex);
+  }
+
+  /** Whether the place lacks the noted writer's file. Another writer's proves nothing, because this leader may have got that far by now. */
+  async isShort({ archive, attempts }: LeaderContext): Promise<boolean> {
+    const noted = this.#highest;
+    if (noted === undefined) return false;
+    this.#checkedIndex = noted.index;
+    return await attempts.repeated(async (signal) => {
+      if (await reaches(archive, noted, signal)) return false;
+      // Retention may have deleted the file while the follower was down.
+      const oldest = (await listFulls(archive, noted.timeline, signal)).find(isFinished);
+      return oldest !== undefined && oldest.index < noted.index;
+    });
+  }
 }
 
 /** Makes the leader's directory the cluster's place, and thereby outdates every other directory at its URL. */

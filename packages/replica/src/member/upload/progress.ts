@@ -1,5 +1,6 @@
 /** The message with which the leader tells the other members how far the backup has come. It travels outside the log, as JSON. */
-import { type Check, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import type { Upload } from '@quorate/archive';
+import { type Check, hasShape, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
 import type { BackupStatus } from '../interface/backup.js';
 import type { UploadCounts } from './context.js';
 
@@ -11,22 +12,55 @@ export interface Progress extends Omit<BackupStatus, keyof UploadCounts | 'url' 
   readonly settledIndex: number;
 }
 
+type Subject =
+  | 'gap'
+  | 'damage'
+  | 'parent-damage'
+  | 'rehearsal'
+  | 'key'
+  | 'parent-key'
+  | 'place'
+  | 'dispute'
+  | 'parent-dispute'
+  | 'choice'
+  | 'neighbours'
+  | 'prune'
+  | 'clock';
+
+/** The uploader's present warnings, one for each subject. */
+export class Warnings {
+  readonly #texts = new Map<Subject, string>();
+
+  set(subject: Subject, text: string | undefined): void {
+    if (text === undefined) this.#texts.delete(subject);
+    else this.#texts.set(subject, text);
+  }
+
+  get text(): string | undefined {
+    return [...this.#texts.values()].join('; ') || undefined;
+  }
+}
+
 export interface ProgressMessage extends Progress {
   /** Names the bucket and the prefix. */
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
   readonly keyId?: string | undefined;
-  /** The sender's own setting. A follower sends a message only for this field. Release 0.6.0 sends none. */
+  /** The sender's own setting. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
   readonly keepMs?: number | undefined;
+  /** The last upload that a follower has noted in its data directory. */
+  readonly noted?: Upload | undefined;
 }
 
 const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
 const isState: Check = (value) => STATES.includes(value);
+const isUpload: Check = (value) => hasShape<Upload>(value, { timeline: isText, index: isInteger, writer: isText });
 
 const MESSAGE: Shape<ProgressMessage> = {
   destination: isText,
   keyId: [isText],
   keepMs: [isInteger],
+  noted: [isUpload],
   state: isState,
   problem: [isText],
   warning: [isText],

@@ -31,6 +31,7 @@ import {
   proveRetention,
   type Timeline,
   type TimelineRecord,
+  type Upload,
 } from '@quorate/archive';
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
@@ -42,8 +43,8 @@ import { EndNotes } from './end-notes.js';
 import { isInDoubt, uploadFull } from './full-upload.js';
 import { isForeign } from './kinship.js';
 import { LogUpload, repeatedLog } from './log-upload.js';
-import { claimPlace, isShort } from './place.js';
-import type { Progress } from './progress.js';
+import { claimPlace, FollowersNotes, isShort } from './place.js';
+import { type Progress, Warnings } from './progress.js';
 import {
   bytesAfter,
   futureDates,
@@ -69,20 +70,6 @@ type Task =
   | 'choice'
   | 'clock'
   | 'doubt';
-type Subject =
-  | 'gap'
-  | 'damage'
-  | 'parent-damage'
-  | 'rehearsal'
-  | 'key'
-  | 'parent-key'
-  | 'place'
-  | 'dispute'
-  | 'parent-dispute'
-  | 'choice'
-  | 'neighbours'
-  | 'prune'
-  | 'clock';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const OWN_DATA = "the cluster's data";
@@ -131,12 +118,13 @@ export class Uploader {
   #dates: Dates;
   #refusal: string | undefined;
   #fault: string | undefined;
-  readonly #warnings = new Map<Subject, string>();
+  readonly #warnings = new Warnings();
   /** The timeline in which another writer has been found. */
   #forked: TimelineRecord | undefined;
   /** Id of the timeline that is to replace `#forked`. */
   #childId: string | undefined;
   readonly #notes: EndNotes;
+  readonly #followersNotes = new FollowersNotes();
   /** Whether a survey has yet to be followed by a look at the other timelines, which needs this one's first full. */
   #isChoiceDue = false;
   /** The cluster version at which the place was last claimed, or 0 if a survey has asked for another look. */
@@ -197,6 +185,7 @@ export class Uploader {
     }
     if (this.#placeVersion < this.#context.replica.state.store.clusterVersion)
       this.#start('place', () => this.#claimPlace());
+    if (this.#followersNotes.isDue(this.#foundIndex)) this.#start('place', () => this.#checkFollowersNotes());
     if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
     if (this.#doubts.isDue) this.#start('doubt', () => this.#noteDoubts(record));
     const log = this.#log;
@@ -216,6 +205,18 @@ export class Uploader {
     const endMs = log?.end.timeMs ?? 0;
     if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
       this.#start('clock', () => this.#noteClock(record, endMs));
+  }
+
+  /** Takes the last upload that a follower has noted. */
+  hear(noted: Upload): void {
+    const { timeline } = this.#context.replica.state.directory;
+    if (noted.timeline === timeline?.id && noted.index < this.#termIndex) this.#followersNotes.hear(noted);
+  }
+
+  async #checkFollowersNotes(): Promise<void> {
+    if (!(await this.#followersNotes.isShort(this.#context))) return;
+    this.#context.start.wasShort = true;
+    this.#warnings.set('place', otherPlace(this.#context.start, undefined));
   }
 
   async #claimPlace(): Promise<void> {
@@ -299,7 +300,7 @@ export class Uploader {
     return {
       state: this.#refusal === undefined ? state : 'refused',
       problem: this.#refusal ?? failure,
-      warning: [...this.#warnings.values()].join('; ') || undefined,
+      warning: this.#warnings.text,
       timeline: directory.timeline?.id,
       uploadedIndex: this.#uploadedIndex,
       writer: this.#uploadedIndex > 0 ? this.#lastWriter : undefined,
@@ -345,7 +346,7 @@ export class Uploader {
     if (await isShort(context, this.#uploadedIndex)) context.start.wasShort = true;
     const claim = await claimTimeline(context, this.#uploadedIndex > 0);
     // The warning precedes the uploads, which erase the evidence.
-    this.#warn('place', otherPlace(context.start, undefined));
+    this.#warnings.set('place', otherPlace(context.start, undefined));
     context.changed();
     if (claim.kind === 'refused') return await this.#refuse(claim.problem);
     if (claim.kind === 'proposed') {
@@ -511,7 +512,7 @@ export class Uploader {
     this.#base = 'present';
     this.#hasLostLink = false;
     this.#baselessMs = undefined;
-    this.#warnings.delete('gap');
+    this.#warnings.set('gap', undefined);
     this.#advance(Math.max(full.index, log.end.index), full.index >= log.end.index ? writer : this.#writers[0]);
   }
 
@@ -524,13 +525,13 @@ export class Uploader {
     this.#placeVersion = 0;
     // Retention follows each survey, so a short time to keep needs frequent ones.
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
-    this.#warn('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
+    this.#warnings.set('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warn('place', otherPlace(this.#context.start, timeline.earliest));
-    this.#warn('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
-    this.#warn('damage', notedDamage(timeline).at(-1)?.message);
-    this.#warn('key', otherKey(timeline.fulls));
-    this.#warn('rehearsal', timeline.unreadRehearsal);
+    this.#warnings.set('place', otherPlace(this.#context.start, timeline.earliest));
+    this.#warnings.set('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
+    this.#warnings.set('damage', notedDamage(timeline).at(-1)?.message);
+    this.#warnings.set('key', otherKey(timeline.fulls));
+    this.#warnings.set('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
     this.#dates = {
       ...this.#dates,
@@ -542,7 +543,10 @@ export class Uploader {
     await attempts.repeated((signal) => orFault(archive.ensureTimeline(record, signal)));
     const others = await attempts.repeated((signal) => orFault(neighboursOf(archive, record, signal)));
     // A timeline that came later does not stop this one, or any misconfigured cluster could end another's backups.
-    this.#warn('neighbours', others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child));
+    this.#warnings.set(
+      'neighbours',
+      others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child),
+    );
     this.#isChoiceDue = record.parent !== undefined;
     if (!this.#isHurried) this.#start('prune', () => this.#prune(record, timeline));
   }
@@ -553,10 +557,10 @@ export class Uploader {
     const { choice, key, clock, disputed, damage, missed } = await attempts.repeated((signal) =>
       surveyFamily(archive, record, signal),
     );
-    this.#warn('choice', choice ?? missed);
-    this.#warn('parent-key', key);
-    this.#warn('parent-damage', damage);
-    this.#warn('parent-dispute', disputeWarning(disputed, OWN_DATA));
+    this.#warnings.set('choice', choice ?? missed);
+    this.#warnings.set('parent-key', key);
+    this.#warnings.set('parent-damage', damage);
+    this.#warnings.set('parent-dispute', disputeWarning(disputed, OWN_DATA));
     this.#sharedTimes = clock;
   }
 
@@ -621,16 +625,11 @@ export class Uploader {
       }
       const { refused } = await attempts.once((signal) => applyRetention(archive, id, plan, signal), limits.surveyMs);
       if (refused !== undefined) throw refused;
-      this.#warn('prune', undefined);
+      this.#warnings.set('prune', undefined);
     } catch (error) {
       if (error instanceof ArchiveError && error.kind === 'fork') return await this.#branch(record);
       // The next survey tries again. A bucket that is locked against deletions is no fault.
-      this.#warn('prune', `old files were not deleted: ${reasonOf(error)}`);
+      this.#warnings.set('prune', `old files were not deleted: ${reasonOf(error)}`);
     }
-  }
-
-  #warn(subject: Subject, text: string | undefined): void {
-    if (text === undefined) this.#warnings.delete(subject);
-    else this.#warnings.set(subject, text);
   }
 }

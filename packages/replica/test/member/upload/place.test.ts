@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { pathToFileURL } from 'node:url';
+import { freePorts } from '@quorate/testkit';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type OpenOptions, open, restore } from '../../../src/index.js';
 
@@ -144,5 +145,36 @@ for (const [when, more, isEmptied] of [
     const second = await start('data', 'point', more);
     await second.isOk();
     assert.match(second.status()?.warning ?? '', /may write to an older copy/);
+  });
+}
+
+for (const isCopy of [true, false]) {
+  test(`a leader without a note ${isCopy ? 'learns of an older copy from a follower' : 'finds what a follower has noted'}`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const [a, b] = (await freePorts(2)).map((port, at) => ({
+      name: 'ab'.charAt(at),
+      peer: { listen: `127.0.0.1:${port}` },
+    }));
+    const first = await start('a', 'point', a);
+    await first.isOk();
+    const join: OpenOptions['join'] = (request) => first.member.cluster.add({ ...request, promoteWhenCaughtUp: false });
+    const learner = await start('b', 'point', { ...b, join });
+    cpSync(point, path.join(point, '../other'), { recursive: true });
+    await first.isOk();
+    await waitUntil(() => learner.status()?.uploadedIndex === first.status()?.uploadedIndex);
+    await learner.member.close();
+    await first.member.close();
+    rmSync(path.join(point, '../a/backup-place'));
+    if (isCopy) swap();
+    const second = await start('a', 'point', a);
+    // The leader's own uploads pass the noted index before the follower is back.
+    await second.isOk();
+    await second.isOk();
+    assert.equal(second.status()?.warning, undefined);
+    const follower = await start('b', 'point', b);
+    await waitUntil(() => follower.status()?.state === 'ok');
+    await second.isOk();
+    if (isCopy) await waitUntil(() => /may write to an older copy/.test(second.status()?.warning ?? ''), 'the warning');
+    else assert.equal(second.status()?.warning, undefined);
   });
 }
