@@ -11,6 +11,7 @@ import { plainMessage } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { isShared, NEEDS_SERVER, settingsOf } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
+import { exitCodeOf } from '../connection/exit-codes.js';
 import { succeed } from '../connection/http.js';
 
 /** `timeoutMs` limits the whole backup. */
@@ -111,11 +112,10 @@ function noSource(errors: readonly unknown[], { addresses, stale }: SourceOption
   if (bug !== undefined) return bug;
   const failures = errors as readonly (ClientError | CliFailure)[];
   const reasons = failures.map(({ message }, index) => `${addresses[index]}: ${plainMessage(message)}`);
-  const isUnavailable = failures.every((failure) =>
-    failure instanceof CliFailure
-      ? failure.exitCode === EXIT.unavailable
-      : failure.grpcName === 'UNAVAILABLE' || isLate(failure),
+  const codes = failures.map((failure) =>
+    failure instanceof CliFailure ? failure.exitCode : exitCodeOf('backup', failure),
   );
+  const isUnavailable = codes.every((code) => code === EXIT.unavailable);
   if (isUnavailable && !stale) reasons.push(STALE_ADVICE);
   else if (stale && failures.some((failure) => isNoLeader(failure) || isLate(failure))) reasons.push(REFUSAL_ADVICE);
   const message = reasons.join('; ');

@@ -1,4 +1,4 @@
-/** Connects a command to etcd's API through @quorate/client, and turns the client's errors into exit codes. */
+/** Connects a command to etcd's API through @quorate/client, and turns the client's errors into the command's failure. */
 
 import {
   Client,
@@ -11,21 +11,16 @@ import {
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { plainMessage, withAdvice } from '../common/advice.js';
-import { CliFailure, type CliIo, EXIT, type ExitCode } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ClientOptions, contextOf, type Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
+import { type CommandGroup, exitCodeOf } from './exit-codes.js';
 import { failOver, outcomeUnknown, TryNext } from './failover.js';
 
 /** The longest duration that the client accepts. */
 const NEVER_MS = 2 ** 31 - 1;
 /** Settings that leave the call's deadline as the only timer. The client does not retry if its pause would outlast the deadline. */
 const ONE_ATTEMPT = { backoffMs: NEVER_MS, connectTimeoutMs: NEVER_MS, keepAliveMs: NEVER_MS } as const;
-/** Errors of a member that has not begun the request, and that another member may not have. */
-const NOT_HERE: ReadonlySet<ClientError['etcdName']> = new Set([
-  'NoLeader',
-  'TooManyRequests',
-  'NotSupportedForLearner',
-]);
 /** Errors of the JSON gateway itself, which has not passed the request on. */
 const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
 
@@ -83,18 +78,13 @@ export async function withStore<Result>(
 /** Converts an error of the store into a message and an exit code. */
 export function storeFailure(
   error: StoreError,
-  code: ExitCode = exitCodeOf(error),
+  group: CommandGroup = 'store',
   message: string = withAdvice(error.message),
 ): CliFailure {
   const isUnserved = error instanceof ClientError && error.grpcName === 'UNIMPLEMENTED';
   if (isUnserved && socketPathIn(error.endpoint ?? '') !== undefined)
     return new CliFailure(EXIT.failed, NEEDS_SERVER, { cause: error });
-  return new CliFailure(code, message, { cause: error });
-}
-
-function exitCodeOf({ kind }: StoreError): ExitCode {
-  if (kind === 'unavailable') return EXIT.unavailable;
-  return kind === 'outcome-unknown' ? EXIT.unknown : EXIT.failed;
+  return new CliFailure(exitCodeOf(group, error), message, { cause: error });
 }
 
 /** Like withStore(), for the commands that administer a cluster. */
@@ -116,9 +106,8 @@ export async function withClient<Result>(
 /** Converts the client error of an administrative command into a message and an exit code. */
 export function clientFailure(error: unknown): unknown {
   if (!(error instanceof ClientError)) return error;
-  const { outcome, grpcName, endpoint, message } = error;
-  const code = outcome === 'invalid' ? EXIT.usage : grpcName === 'UNAVAILABLE' ? exitCodeOf(error) : EXIT.failed;
-  return storeFailure(error, code, endpoint === undefined ? message : `${endpoint}: ${message}`);
+  const { endpoint, message } = error;
+  return storeFailure(error, 'admin', endpoint === undefined ? message : `${endpoint}: ${message}`);
 }
 
 /**
@@ -184,10 +173,7 @@ async function callAsJson<Request, Response>(
 
 function attemptFailure(address: string, error: ClientError): Error {
   const reason = `${address}: ${plainMessage(error.message)}`;
-  if (NOT_HERE.has(error.etcdName)) return new TryNext(reason);
-  // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
-  const isRefused = error.grpcName === 'RESOURCE_EXHAUSTED' || error.code === 'corrupt';
-  const failure = storeFailure(error, isRefused ? EXIT.failed : exitCodeOf(error));
+  const failure = storeFailure(error, 'once');
   if (failure.exitCode === EXIT.unavailable) return new TryNext(reason);
   return failure.exitCode === EXIT.unknown ? outcomeUnknown(reason, error) : failure;
 }

@@ -4,9 +4,10 @@ import { printable } from '@quorate/server/common/printable';
 import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
 import { plainMessage } from '../common/advice.js';
-import { CliFailure, EXIT, type ExitCode } from '../common/io.js';
+import { CliFailure } from '../common/io.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
+import { exitCodeOf } from './exit-codes.js';
 import { failOver, outcomeUnknown, TryNext } from './failover.js';
 import { callSecurity } from './tls-options.js';
 
@@ -51,13 +52,8 @@ export function request(reach: Reach, call: Call): Promise<ClientResponse> {
 export async function succeed(reach: Reach, call: Call): Promise<string> {
   const response = await request(reach, call);
   if (response.status >= 200 && response.status <= 299) return response.body;
-  throw new CliFailure(exitCodeOf(call, response.status), errorTextOf(response));
-}
-
-function exitCodeOf(call: Call, status: number): ExitCode {
-  if (status === 404) return EXIT.notFound;
-  if (status === 504) return call.method === 'GET' ? EXIT.unavailable : EXIT.unknown;
-  return EXIT.failed;
+  const kind = call.method === 'GET' ? 'unavailable' : 'outcome-unknown';
+  throw new CliFailure(exitCodeOf('http', { kind, status: response.status }), errorTextOf(response));
 }
 
 /** Extracts the message from an error response, whose body is either `{"error", "message"}` or a line of text. */

@@ -1,0 +1,33 @@
+/** The exit code of a failed request. Groups of commands give different codes for the same error, and scripts rely on each. */
+import type { ClientError, ErrorKind } from '@quorate/client';
+import { EXIT, type ExitCode } from '../common/io.js';
+
+/** `once` is callOnce(), `admin` is clientFailure(), and `backup` is the choice of a backup's source. */
+export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
+
+type Failure = Partial<Pick<ClientError, 'etcdName' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
+type Cause = NonNullable<Failure[Exclude<keyof Failure, 'kind'>]> | 'any';
+
+/** The first row that matches counts. Without a row, the kind of the error decides. */
+const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode | 'by kind'])[] = [
+  // The member has not begun the request, so callOnce() may send even a write to the next one.
+  ['once', ['NoLeader', 'TooManyRequests', 'NotSupportedForLearner'], EXIT.unavailable],
+  // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
+  ['once', ['RESOURCE_EXHAUSTED', 'DATA_LOSS'], EXIT.failed],
+  ['admin', ['invalid'], EXIT.usage],
+  ['admin', ['UNAVAILABLE'], 'by kind'],
+  ['admin', ['any'], EXIT.failed],
+  ['backup', ['UNAVAILABLE', 'DEADLINE_EXCEEDED'], EXIT.unavailable],
+  ['backup', ['any'], EXIT.failed],
+  ['http', [404], EXIT.notFound],
+  ['http', [504], 'by kind'],
+  ['http', ['any'], EXIT.failed],
+];
+
+export function exitCodeOf(group: CommandGroup, { kind, etcdName, outcome, grpcName, status }: Failure): ExitCode {
+  const found = [etcdName, outcome, grpcName, status, 'any'];
+  const row = EXIT_CODES.find(([of, causes]) => of === group && causes.some((cause) => found.includes(cause)));
+  if (row !== undefined && row[2] !== 'by kind') return row[2];
+  if (kind === 'unavailable') return EXIT.unavailable;
+  return kind === 'outcome-unknown' ? EXIT.unknown : EXIT.failed;
+}

@@ -1,0 +1,30 @@
+/** Tests the exit codes that differ between groups of commands. Release 0.6.0 gave the same ones. */
+import assert from 'node:assert/strict';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import type { Failure } from '@quorate/replica';
+import { quorate } from '@quorate/testkit/servers/command-line';
+import { guard } from '@quorate/testkit/servers/guarded-server';
+import { doorWith, runEtcd } from '@quorate/testkit/servers/server';
+
+const READS = [['ls'], ['get', 'a'], ['user', 'list'], ['snapshot', 'save', path.join(tmpdir(), 'missing', 'backup')]];
+
+async function codesOf(...flags: readonly string[]): Promise<readonly number[]> {
+  const runs = await Promise.all(READS.map((words) => quorate([...words, ...flags])));
+  return runs.map(({ code }) => code);
+}
+
+test('a missing login is a wrong argument only for an administrative command', async (t) => {
+  const server = await runEtcd(t);
+  await guard(server);
+  assert.deepEqual(await codesOf('-e', server.address), [1, 1, 2, 1]);
+});
+
+test('a busy member counts as unavailable only for the commands on keys', async (t) => {
+  const busy: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'busy' };
+  const { address } = await runEtcd(t, {
+    door: (door) => doorWith(door, { read: (_consistency, done) => done(busy) }),
+  });
+  assert.deepEqual(await codesOf('-e', address), [4, 4, 1, 1]);
+});
