@@ -137,6 +137,8 @@ export class WatchStreams {
   }
 
   #goesOnAfter(error: ClientError): boolean {
+    // A new watch whose only endpoint is a learner fails like any other call, because that member may stay a learner.
+    if (error.etcdName === 'NotSupportedForLearner') return this.#cluster.isKnown || this.#calls.hasSeveralEndpoints;
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;

@@ -168,6 +168,21 @@ describe('connections', () => {
     await Promise.all([client.close(), learner.stop(), server.stop()]);
   });
 
+  test('a watch and the renewals of a lease leave a learner too', async (t) => {
+    const learner = await fakeServer((stream) => refuse(stream, 9, 'etcdserver: rpc not supported for learner'));
+    const server = await answeringServer((method) => (method === 'Watch' ? { created: true } : { ID: 1n, TTL: 5 }));
+    const clients = [[learner, server], [learner, server], [learner]].map(
+      (servers) => new Client({ endpoints: servers.map(({ endpoint }) => endpoint) }),
+    );
+    t.after(() => Promise.all([...clients.map((client) => client.close()), learner.stop(), server.stop()]));
+    const [watching, renewing, alone] = clients as [Client, Client, Client];
+    assert.deepEqual((await watching.watch({ key: 'a' }).batches().next()).value?.events, []);
+    assert.equal(await renewing.leases.keepAliveOnce(1n), 5);
+    // Workers, schedules and elections wait for errors of this kind to pass.
+    assert.equal((await failure(alone.kv.get('a'))).kind, 'unavailable');
+    assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'unavailable');
+  });
+
   test('a value does not keep the response that contained it in memory', async () => {
     const kvs = [
       { key: Buffer.from('small'), value: Buffer.from('four') },

@@ -56,11 +56,11 @@ interface StreamOptions extends CallOptions {
 }
 
 export class Calls {
+  readonly hasSeveralEndpoints: boolean;
   readonly settings: Settings;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
   readonly #endpoints: Endpoints;
-  readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: Tokens;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
@@ -72,7 +72,7 @@ export class Calls {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
     this.#admission = new Admission(settings.callsMax);
-    this.#hasSeveralEndpoints = origins.length > 1;
+    this.hasSeveralEndpoints = origins.length > 1;
     this.#tokens = new Tokens(
       auth === undefined
         ? undefined
@@ -211,7 +211,7 @@ export class Calls {
     isRepeatable: boolean,
     write?: NumberedWrite,
   ): CallFacts {
-    const hasOtherEndpoints = this.#hasSeveralEndpoints && endpoint === undefined;
+    const hasOtherEndpoints = this.hasSeveralEndpoints && endpoint === undefined;
     return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
   }
 
@@ -320,7 +320,7 @@ export class Calls {
         this.#endStream(call);
         if (failure === undefined) return;
         this.#tokens.renew(etcdErrorNameOf(failure.message));
-        if (failure.grpcCode === GRPC_CODES.UNAVAILABLE) this.avoid(connection.origin);
+        if (isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true))) this.avoid(connection.origin);
       },
     });
   }

@@ -50,6 +50,8 @@ const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
   NoSpace: 'no-space',
   TooManyRequests: 'busy',
   NoLeader: 'no-leader',
+  // Every new or replaced member is a learner until it has caught up.
+  NotSupportedForLearner: 'unavailable',
   Stopped: 'stopped',
   Timeout: 'timeout',
   AuthFailed: 'denied',
@@ -97,9 +99,11 @@ export function clientError(failure: CallFailure, isRead: boolean, endpoint?: st
   return new ClientError(grpcCode, outcomeOf(failure, isRead), message, { endpoint, cause });
 }
 
-/** Returns whether the error is transient, so that a retry may succeed. Same rule as in etcd's client. */
-export function isPassing({ grpcCode }: ClientError): boolean {
-  return grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL;
+/** Returns whether the error is transient, so that a retry may succeed, perhaps at another member. */
+export function isPassing({ grpcCode, etcdName }: ClientError): boolean {
+  return (
+    grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL || etcdName === 'NotSupportedForLearner'
+  );
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
