@@ -104,9 +104,9 @@ function summary({ throughput, failover, lone }: Results): string {
   return table(
     ['three members', 'etcd', 'Quorate'],
     [
-      ['puts of random keys a second, 64 at once', ...puts('warm')],
+      ['puts of random keys a second, 64 at once, after warm-up', ...puts('warm')],
       ['puts in the first second after a start, one at a time', ...puts('cold')],
-      ['a lone put, ms', ...idle('putMs', 1)],
+      ['a lone put, one a second, ms', ...idle('putMs', 1)],
       [
         "a program's longest wait when the leader is killed, ms",
         ...both(failover['leader, killed'], (losses) => shown(median(waitsOf(losses)))),

@@ -38,7 +38,7 @@ function assertLine(section: string, line: string): void {
 }
 
 test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
-  assertLine('summary', '| puts of random keys a second, 64 at once | 2,000 | 4,000 |');
+  assertLine('summary', '| puts of random keys a second, 64 at once, after warm-up | 2,000 | 4,000 |');
   assertLine('summary', '| puts in the first second after a start, one at a time | 900 | 500 |');
   assertLine(
     'throughput',
@@ -49,7 +49,7 @@ test('the README and the page give the same medians, and a ratio compares the sy
 
 test('a measurement that failed is shown as missing', () => {
   assertLine('failover', `| leader, frozen |${' not measured |'.repeat(6)}`);
-  assertLine('summary', '| a lone put, ms | not measured | not measured |');
+  assertLine('summary', '| a lone put, one a second, ms | not measured | not measured |');
 });
 
 test('only the text between the markers is replaced', () => {

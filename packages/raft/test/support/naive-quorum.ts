@@ -1,4 +1,4 @@
-/** Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of src/quorum.ts. */
+/** Computes quorums by brute force, trying every subset of voters. The code is slow, simple, and independent of src/config/quorum.ts. */
 
 import type { MemberId } from '../../src/common/types.js';
 import type { QuorumConfig, VoteResult } from '../../src/config/quorum.js';

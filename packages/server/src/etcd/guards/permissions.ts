@@ -48,7 +48,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.KV/DeleteRange': OPERATIONS,
   '/etcdserverpb.KV/Txn': OPERATIONS,
   '/etcdserverpb.KV/Compact': OPERATIONS,
-  // Each watch of a stream is judged on its own, in watch-session.ts and watch/single-watch.ts.
+  // Each watch of a stream is judged on its own, in watch/watch-stream.ts and watch/single-watch.ts.
   '/etcdserverpb.Watch/Watch': OPERATIONS,
   '/etcdserverpb.Lease/LeaseGrant': OPERATIONS,
   '/etcdserverpb.Lease/LeaseRevoke': OPERATIONS,
