@@ -41,8 +41,10 @@ export function withoutPlace(backup: BackupStatus): BackupStatus {
   return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
 }
 
-function pendingText({ pendingMs }: BackupStatus): string {
-  return pendingMs === 0 ? 'all writes are uploaded' : `${Math.ceil(pendingMs / 1000)} s of writes wait`;
+function pendingText({ state, pendingMs, earliestMs }: BackupStatus): string {
+  if (pendingMs > 0) return `${Math.ceil(pendingMs / 1000)} s of writes wait`;
+  // Operators take the other phrase to mean that a restore would work.
+  return state === 'ok' || earliestMs !== undefined ? 'all writes are uploaded' : state;
 }
 
 function dateText(dateMs: number): string {

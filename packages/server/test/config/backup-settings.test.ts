@@ -118,6 +118,14 @@ test("the status gives the leader's problem once, and names a member without set
   assert.deepEqual([backupProblems(views.slice(2)), backupSummary(views.slice(2))], [[], undefined]);
 });
 
+test('the status calls no write uploaded before a full backup is known', () => {
+  const { earliestMs: _earliestMs, problem: _problem, ...rest } = FAILING;
+  assert.equal(
+    backupSummary([{ name: 'a', role: 'leader', backup: { ...rest, state: 'starting', pendingMs: 0 } }]),
+    'backup to s3://bucket: starting, no full backup is known yet, never verified',
+  );
+});
+
 test('the metrics are in seconds, and an unknown date is 0', () => {
   const values = new Map(BACKUP_ROWS.map(([name, , , read]) => [name, read(FAILING)]));
   const names = ['pending_seconds', 'healthy', 'earliest_timestamp_seconds', 'verified_timestamp_seconds'];

@@ -18,6 +18,7 @@ import type { MemberContext, UploadSeams } from './context.js';
 import { Keeps } from './keeps.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
+import { otherPlace } from './survey.js';
 import { Uploader } from './uploader.js';
 
 const BUSY_LOOKS = 4;
@@ -153,7 +154,10 @@ export class ContinuousBackup {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
-    const warnings = [progress.warning, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
+    // The next leader cannot find out what this member has seen, because the uploads since have erased the evidence.
+    const place = this.#uploader === undefined && otherPlace(this.#context.start, earliestMs);
+    const isNew = place && progress.warning?.includes(place) !== true;
+    const warnings = [progress.warning, isNew && place, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
     const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.baselessForMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };

@@ -40,12 +40,13 @@ export class FollowersNotes {
   }
 
   /** Whether the place lacks the noted writer's file. Another writer's proves nothing, because this leader may have got that far by now. */
-  async isShort({ archive, attempts }: LeaderContext): Promise<boolean> {
+  async isShort({ archive, attempts }: LeaderContext, foundIndex: number): Promise<boolean> {
     const noted = this.#highest;
     if (noted === undefined) return false;
     this.#checkedIndex = noted.index;
     return await attempts.repeated(async (signal) => {
       if (await reaches(archive, noted, signal)) return false;
+      if (foundIndex === 0) return true;
       // Retention may have deleted the file while the follower was down.
       const oldest = (await listFulls(archive, noted.timeline, signal)).find(isFinished);
       return oldest !== undefined && oldest.index < noted.index;

@@ -129,8 +129,8 @@ export function otherKey(fulls: readonly Full[]): string | undefined {
 }
 
 /** Returns a warning if the member has found an older backup, or while the prefix has nothing from before it missed its timeline there. */
-export function otherPlace({ missedMs, wasShort }: Start, earliest: Timeline['earliest']): string | undefined {
-  if (missedMs !== undefined && (earliest?.timeMs ?? Infinity) >= missedMs)
+export function otherPlace({ missedMs, wasShort }: Start, earliestMs: number | undefined): string | undefined {
+  if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
     return "the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart that member if the URL is new";
   if (wasShort !== true) return undefined;
   return 'the backup lacked files that were uploaded before, so the leader may write to an older copy: check its mount or S3 endpoint, and restart that member';

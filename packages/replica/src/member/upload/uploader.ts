@@ -214,7 +214,7 @@ export class Uploader {
   }
 
   async #checkFollowersNotes(): Promise<void> {
-    if (!(await this.#followersNotes.isShort(this.#context))) return;
+    if (!(await this.#followersNotes.isShort(this.#context, this.#foundIndex))) return;
     this.#context.start.wasShort = true;
     this.#warnings.set('place', otherPlace(this.#context.start, undefined));
   }
@@ -527,7 +527,7 @@ export class Uploader {
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warnings.set('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warnings.set('place', otherPlace(this.#context.start, timeline.earliest));
+    this.#warnings.set('place', otherPlace(this.#context.start, timeline.earliest?.timeMs));
     this.#warnings.set('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
     this.#warnings.set('damage', notedDamage(timeline).at(-1)?.message);
     this.#warnings.set('key', otherKey(timeline.fulls));
@@ -615,7 +615,9 @@ export class Uploader {
     const keepMs = keeps.longestMs(timeline.notes.ends);
     const window = { nowMs: calendar.dateMs(), keepMs, stepMsMax: fullMs + surveyMs, writer: this.#writers[0] };
     const plan = planRetention(fulls, window);
-    this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? this.#dates.earliestMs };
+    // A listing without a full outdates the known date. This leader may have finished a full since.
+    const ownMs = this.#base === 'present' ? this.#newestFull?.timeMs : undefined;
+    this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? ownMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
       if (plan.earliest?.index !== this.#provenIndex || timeline.notes.bad.length > 0) {

@@ -40,6 +40,12 @@ function machine(t: TestContext) {
   };
 }
 
+const succeeds = (call: Promise<unknown>) =>
+  call.then(
+    () => true,
+    () => false,
+  );
+
 const BARE = /mount its disk, or create the empty file \.generation-1 in it/;
 
 test('a member writes nothing into a bare mount point, and goes on once the disk is there', async (t) => {
@@ -62,12 +68,7 @@ test('a new member that leads without the mount writes nothing either', async (t
   await first.isOk();
   swap();
   const second = await start('b', 'point', { name: 'b', peer, join: (request) => first.member.cluster.join(request) });
-  await waitUntil(() =>
-    first.member.cluster.transferLeadership().then(
-      () => true,
-      () => false,
-    ),
-  );
+  await waitUntil(() => succeeds(first.member.cluster.transferLeadership()));
   await second.fails(BARE);
   assert.deepEqual(readdirSync(point), []);
   swap();
@@ -148,8 +149,8 @@ for (const [when, more, isEmptied] of [
   });
 }
 
-for (const isCopy of [true, false]) {
-  test(`a leader without a note ${isCopy ? 'learns of an older copy from a follower' : 'finds what a follower has noted'}`, async (t) => {
+for (const found of ['an older copy', 'only the record', 'everything'] as const) {
+  test(`a leader without a note compares a follower's with a place that has ${found}`, async (t) => {
     const { point, start, swap } = machine(t);
     const [a, b] = (await freePorts(2)).map((port, at) => ({
       name: 'ab'.charAt(at),
@@ -159,22 +160,30 @@ for (const isCopy of [true, false]) {
     await first.isOk();
     const join: OpenOptions['join'] = (request) => first.member.cluster.add({ ...request, promoteWhenCaughtUp: false });
     const learner = await start('b', 'point', { ...b, join });
-    cpSync(point, path.join(point, '../other'), { recursive: true });
+    const filter = (file: string) =>
+      found !== 'only the record' || !/[\\/](?:log|full)/.test(path.relative(point, file));
+    cpSync(point, path.join(point, '../other'), { recursive: true, filter });
     await first.isOk();
     await waitUntil(() => learner.status()?.uploadedIndex === first.status()?.uploadedIndex);
     await learner.member.close();
     await first.member.close();
     rmSync(path.join(point, '../a/backup-place'));
-    if (isCopy) swap();
+    if (found !== 'everything') swap();
     const second = await start('a', 'point', a);
     // The leader's own uploads pass the noted index before the follower is back.
     await second.isOk();
     await second.isOk();
-    assert.equal(second.status()?.warning, undefined);
+    const isWarned = () => /may write to an older copy/.test(second.status()?.warning ?? '');
+    assert.equal(isWarned(), false);
     const follower = await start('b', 'point', b);
     await waitUntil(() => follower.status()?.state === 'ok');
     await second.isOk();
-    if (isCopy) await waitUntil(() => /may write to an older copy/.test(second.status()?.warning ?? ''), 'the warning');
-    else assert.equal(second.status()?.warning, undefined);
+    if (found === 'everything') return assert.equal(second.status()?.warning, undefined);
+    await waitUntil(isWarned, 'the warning');
+    // The next leader sees nothing amiss.
+    await waitUntil(() => succeeds(second.member.cluster.promote(follower.member.cluster.status().id)));
+    await waitUntil(() => succeeds(second.member.cluster.transferLeadership()));
+    await follower.isOk();
+    assert.equal(isWarned(), true);
   });
 }

@@ -306,9 +306,11 @@ test('an emptied bucket is noticed at the next upload, and by an idle leader wit
   await backed.uploaded();
   await backed.assertRestores();
   await backed.run(12_000);
+  const { earliestMs = Infinity } = backed.status();
   backed.bucket.files.clear();
   await backed.until(() => backed.fulls === 1, 6_000);
   await backed.assertRestores();
+  await backed.until(() => (backed.status().earliestMs ?? 0) >= earliestMs + 12_000, 1_000);
   assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
 });
 
