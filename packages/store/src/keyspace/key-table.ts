@@ -27,6 +27,7 @@ const PAGES_MAX: number = 1 << (31 - SLOT_BITS);
 const STRINGS = 0;
 /** A page is sparse if at most one slot in this many is used. */
 const SPARSE_PART = 4;
+const DIGIT_ZERO = 0x30;
 
 class Page {
   readonly number: number;
@@ -137,6 +138,21 @@ export class KeyTable {
     if (keyBytes === STRINGS) return strings[slotOf(handle)] as Key;
     const start = slotOf(handle) * keyBytes;
     return this.#platform.latin1(bytes, start, start + keyBytes);
+  }
+
+  /** Returns the rest of a key from `from` on, if that is a safe integer in decimal without leading zeros. Creates no string. */
+  numberFrom(handle: KeyHandle, from: number): number | undefined {
+    const { keyBytes, bytes, strings } = this.#pageOf(handle);
+    const text = keyBytes === STRINGS ? (strings[slotOf(handle)] as Key) : undefined;
+    const length = text?.length ?? keyBytes;
+    const start = slotOf(handle) * keyBytes;
+    let number = 0;
+    for (let at = from; at < length; at++) {
+      const digit = (text === undefined ? (bytes[start + at] as number) : text.charCodeAt(at)) - DIGIT_ZERO;
+      if (digit < 0 || digit > 9 || (number === 0 && at > from)) return undefined;
+      number = 10 * number + digit;
+    }
+    return from < length && Number.isSafeInteger(number) ? number : undefined;
   }
 
   /** Copies the key's bytes to `offset` in `into`, and returns their number. */

@@ -172,7 +172,7 @@ export class Keyspace {
   /**
    * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the tombstone into the tree.
    *
-   * The memory estimates grow by the tombstone's size. Rolling back the current command does not undo that growth.
+   * The memory estimates grow by the tombstone's size. Rolling back a later command does not undo that growth.
    */
   bury(head: Version, revision: number, order: number): Version {
     const key = this.versions.keyHandle(head);
@@ -187,21 +187,34 @@ export class Keyspace {
     return this.versions.addTombstone(key, revision, order, head);
   }
 
+  /** Undoes bury(), for a tombstone that is no longer in the tree. */
+  unbury(tombstone: Version): void {
+    const key = this.versions.keyHandle(tombstone);
+    this.#buried.read(this.versions.previous(tombstone));
+    const { recordBytes, lease } = this.#buried;
+    this.chargedBytes -= VERSION_OVERHEAD_BYTES;
+    this.chargedHistoryBytes -= deletedBytes(this.keys.length(key), recordBytes);
+    this.leases.move(key, NO_LEASE, lease, recordBytes);
+    this.versions.free(tombstone);
+  }
+
   /** Undoes the change that created `undone`, which must be its key's newest version. The caller must restore the memory estimates. */
   restore(undone: Version): void {
-    const key = this.versions.key(undone);
     const head = this.versions.previous(undone);
-    if (this.tree.locate(key) !== undone) throw new Error('a change to be undone is not there');
+    if (this.tree.locate(this.versions.key(undone)) !== undone) throw new Error('a change to be undone is not there');
+    if (head === NO_VERSION) this.tree.remove();
+    else this.tree.replace(head);
+    this.discard(undone);
+  }
+
+  /** Like restore(), for a version that is no longer in the tree. */
+  discard(undone: Version): void {
+    const head = this.versions.previous(undone);
     const [from, to] = [this.#leaseOf(undone), this.#leaseOf(head)];
     this.leases.move(this.versions.keyHandle(undone), from, to, to === NO_LEASE ? 0 : this.record.recordBytes);
     this.changes.pop();
-    this.slots.changed(key, 'undone');
-    if (head === NO_VERSION) {
-      this.tree.remove();
-      this.keys.free(this.versions.keyHandle(undone));
-    } else {
-      this.tree.replace(head);
-    }
+    this.slots.changed(this.versions.key(undone), 'undone');
+    if (head === NO_VERSION) this.keys.free(this.versions.keyHandle(undone));
     this.#releaseRecord(undone);
     this.versions.free(undone);
   }

@@ -140,11 +140,12 @@ export class RevisionIndex {
     this.#nextDeletion++;
   }
 
-  /** Removes the latest change, which must not be a range deletion. */
+  /** Removes the latest change. */
   pop(): void {
     const last = this.#last;
     if (last === undefined) throw new Error('there is no change to take back');
     this.#count--;
+    this.#deletions.delete(-last.version(last.length - 1));
     last.pop();
     if (last.length === (this.#chunks.length === 1 ? this.#start : 0)) {
       this.#chunks.pop();

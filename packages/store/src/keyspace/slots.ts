@@ -7,9 +7,10 @@
  *
  * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
  */
+import { Heap } from '../bytes/heap.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
-import { Heap } from './heap.js';
+import { DIGITS_MAX, type FoundSlots, SlotFinder } from './found-slots.js';
 import type { RecordReader } from './record.js';
 import { rank, type Tree } from './tree.js';
 import { isTombstone, NO_VERSION } from './versions.js';
@@ -32,13 +33,16 @@ const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
 /** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
 const FREE_PER_TAKEN_MAX = 4;
 const FREE_KEPT = 64;
-/** Digits of the largest safe integer. Parsing a longer number would take time that no bound counts. */
-const DIGITS_MAX = 16;
-/** Work of parsing, sorting and indexing one key, as bytes of a turn. */
-const INDEXING_WORK_BYTES = 64;
+/** Work of indexing one key, as bytes of a turn. Starting a build counts as VISITED_MAX keys. */
+export const INDEXING_WORK_BYTES = 16;
+/** So many deleted keys take as long to pass as one live key. */
+const DELETED_PER_VISIT = 8;
+/** Most indexes that forget() looks at before it drops them all, because one transaction may call it thousands of times. */
+const SEARCHED_MAX = 2 * INDEXES_MAX;
 /** Estimated heap bytes of an index, and of each slot in it. */
-const INDEX_BYTES = 640;
+const INDEX_BYTES = 896;
 export const SLOT_BYTES = 112;
+const FOUND_SLOT_BYTES = 40;
 
 /** The keys that have a digit after the prefix. The range also contains the slots of limits with a longer name, such as `a/1` in `a`. */
 export function slotRange(prefix: Key): KeyRange {
@@ -71,7 +75,11 @@ interface Slot {
 }
 
 export class SlotIndex {
-  /** All taken slots, and all free slots below #unused. */
+  /** The slots that have not changed since the build. They are older than those in #taken. */
+  readonly #found: FoundSlots;
+  /** Position of the first found slot that is not below #unused. */
+  #foundAt = 0;
+  /** All other taken slots, and all free slots below #unused. */
   readonly #slots = new Map<number, Slot>();
   readonly #taken = new Heap<Slot>();
   readonly #free = new Heap<Slot>();
@@ -80,33 +88,42 @@ export class SlotIndex {
   /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
   isCrowded = false;
 
+  constructor(found: FoundSlots) {
+    this.#found = found;
+  }
+
   /** Number of taken slots. */
   get size(): number {
-    return this.#taken.size;
+    return this.#found.size + this.#taken.size;
   }
 
   /** The taken slot that was written first. */
   get oldest(): number | undefined {
-    return this.#taken.first?.number;
+    return this.#found.oldest ?? this.#taken.first?.number;
   }
 
   get lowestFree(): number {
     const free = this.#free.first;
     if (free !== undefined) return free.number;
-    while (this.#slots.has(this.#unused)) this.#unused++;
-    return this.#unused;
+    for (const found = this.#found; ; this.#unused++) {
+      const isFound = found.numbers[this.#foundAt] === this.#unused;
+      if (!(isFound && found.remains(this.#foundAt)) && !this.#slots.has(this.#unused)) return this.#unused;
+      if (isFound) this.#foundAt++;
+    }
   }
 
   get bytes(): number {
-    return INDEX_BYTES + SLOT_BYTES * this.#slots.size;
+    return INDEX_BYTES + SLOT_BYTES * this.#slots.size + FOUND_SLOT_BYTES * this.#found.numbers.length;
   }
 
   get isWorthKeeping(): boolean {
     const isLarge = this.isCrowded || this.size > VISITED_MAX / 2;
-    return isLarge && this.#free.size <= FREE_KEPT + FREE_PER_TAKEN_MAX * this.size;
+    const spare = Math.max(this.#free.size, this.#found.numbers.length - this.#found.size);
+    return isLarge && spare <= FREE_KEPT + FREE_PER_TAKEN_MAX * this.size;
   }
 
   written(number: number): void {
+    this.#found.remove(number);
     const known = this.#slots.get(number);
     if (known !== undefined) (known.isTaken ? this.#taken : this.#free).remove(known);
     const slot = { number, isTaken: true, priority: this.#writes++, position: 0 };
@@ -115,6 +132,7 @@ export class SlotIndex {
   }
 
   deleted(number: number): void {
+    if (this.#found.remove(number)) this.written(number);
     const slot = this.#slots.get(number);
     if (slot?.isTaken !== true) return;
     this.#taken.remove(slot);
@@ -142,6 +160,7 @@ export class SlotIndexes {
   /** The prefixes of crowded indexes, and their share of CROWDED_BYTES_MAX. Some of them may be gone already. */
   #crowded: Key[] = [];
   #crowdedBytes = 0;
+  #searched = 0;
   /** Undefined after a change below LIMITS_PREFIX. */
   #keyCount: number | undefined;
 
@@ -173,22 +192,19 @@ export class SlotIndexes {
 
   #build(prefix: Key, visitsMax: number): SlotIndex | undefined {
     const { tree, record } = this.#keys;
-    const found: { readonly slot: number; readonly revision: number; readonly order: number }[] = [];
-    let visited = 0;
+    const finder = new SlotFinder(record, prefix.length);
+    let [visited, deleted] = [0, 0];
     const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
     for (let { version } = cursor; version !== NO_VERSION; cursor.next(), version = cursor.version) {
-      if (isTombstone(version)) continue;
-      if (++visited > visitsMax) return undefined;
-      const slot = slotOf(record.versions.key(version), prefix.length);
-      if (slot === undefined) continue;
-      record.read(version);
-      found.push({ slot, revision: record.modRevision, order: record.order });
+      if (isTombstone(version)) deleted++;
+      else visited++;
+      if (visited + deleted / DELETED_PER_VISIT > visitsMax) break;
+      if (!isTombstone(version)) finder.offer(version);
     }
-    this.#keys.workBytes += visited * INDEXING_WORK_BYTES;
-    const index = new SlotIndex();
-    found.sort((one, other) => one.revision - other.revision || one.order - other.order);
-    for (const { slot } of found) index.written(slot);
-    index.isCrowded = visited - found.length > VISITED_MAX / 2;
+    this.#keys.workBytes += (VISITED_MAX + visited + Math.ceil(deleted / DELETED_PER_VISIT)) * INDEXING_WORK_BYTES;
+    if (cursor.version !== NO_VERSION) return undefined;
+    const index = new SlotIndex(finder.finish());
+    index.isCrowded = visited - index.size > VISITED_MAX / 2;
     if (visited <= VISITED_MAX || !mayKeepIndex(prefix)) return index;
     if (this.#byPrefix.size >= INDEXES_MAX) this.forget({ key: LIMITS_PREFIX, rangeEnd: '\0' });
     if (index.isCrowded) this.#admitCrowded(prefix);
@@ -235,6 +251,9 @@ export class SlotIndexes {
       (range.key < prefix || range.key.startsWith(prefix)) && (end === undefined || end > prefix);
     if (!meets(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;
-    for (const prefix of this.#byPrefix.keys()) if (meets(prefix)) this.#drop(prefix);
+    this.#searched += this.#byPrefix.size;
+    const dropsAll = this.#searched > SEARCHED_MAX;
+    if (dropsAll) this.#searched = 0;
+    for (const prefix of this.#byPrefix.keys()) if (dropsAll || meets(prefix)) this.#drop(prefix);
   }
 }

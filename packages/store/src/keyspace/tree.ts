@@ -216,6 +216,11 @@ export class Tree {
     return this.#top;
   }
 
+  /** Drops all changes since freeze() returned `root`. */
+  returnTo(root: Node): void {
+    this.#top = root;
+  }
+
   /**
    * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation (`edition`). New nodes
    * must belong to that generation.

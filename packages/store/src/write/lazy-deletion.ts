@@ -33,6 +33,7 @@ import type { Keyspace } from '../keyspace/keyspace.js';
 import type { ManyChanges } from '../keyspace/revision-index.js';
 import { childIndex, lowerBound, type Mark, Node, opened, rank } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { DELETE_WORK_BYTES } from '../model/options.js';
 import { countBelow } from '../model/search.js';
 import type { Key, KeyRange } from '../model/types.js';
 
@@ -41,6 +42,8 @@ import type { Key, KeyRange } from '../model/types.js';
  * immediately.
  */
 export const MARKED_DELETION_KEYS_MIN = 1000;
+/** Marking a range takes as long as deleting so many keys one by one. */
+export const MARKING_COST_KEYS = 8;
 
 /** The keys of a deletion, which must all be live: `count` consecutive keys from `first` on, or a list in strictly ascending order. */
 export type DeletedKeys = { readonly first: Key; readonly count: number } | readonly Key[];
@@ -56,7 +59,8 @@ interface Slice {
 
 /** A marked subtree. */
 interface Part extends Slice {
-  readonly node: Node;
+  /** Undefined once it is opened. Later writes replace the node, and thousands of deletions would each keep a path of the tree. */
+  node: Node | undefined;
   /** The marked children, in key order, once the node is opened. */
   readonly parts: Part[];
 }
@@ -90,13 +94,24 @@ export class LazyDeletion implements ManyChanges {
     const skipped = isRange ? rank(tree.root, versions, keys.first) : 0;
     tree.edit((root, edition) => this.#marked(root, edition, { from: 0, to, skipped }, this.#parts));
     changes.pushDeletion(this);
+    keyspace.workBytes += MARKING_COST_KEYS * DELETE_WORK_BYTES;
+  }
+
+  /** Number of keys that expand() has yet to visit. */
+  get keysLeft(): number {
+    return this.#tombstones.length - this.#expandedKeys;
+  }
+
+  /** Takes back the latest change, which is this deletion. The tree must have returned to a root from before it. */
+  undo(): void {
+    for (const tombstone of this.#tombstones) if (tombstone !== NO_VERSION) this.#keyspace.unbury(tombstone as Version);
+    this.#keyspace.changes.pop();
   }
 
   /** Returns a replacement for `source` in which the slice's keys are marked as deleted, and adds its Part to `siblings`. */
   #marked(source: Node, edition: number, { from, to, skipped }: Slice, siblings: Part[]): Node {
-    if (from === to) return source;
     const { live, separators, children, versions } = source;
-    const mark: Mark = { source, open: () => this.#open(part, opened(source)) };
+    const mark: Mark = { source, open: () => this.#open(part, node, opened(source)) };
     const node = new Node(edition, live - (to - from), separators, children, versions, mark);
     const part: Part = { from, to, skipped, node, parts: [] };
     siblings.push(part);
@@ -104,8 +119,8 @@ export class LazyDeletion implements ManyChanges {
     return this.isScattered || node.live === 0 ? node : opened(node);
   }
 
-  #open(part: Part, { separators, children, versions }: Node): void {
-    const { node } = part;
+  #open(part: Part, node: Node, { separators, children, versions }: Node): void {
+    part.node = undefined;
     node.mark = undefined;
     if (children === undefined) {
       node.versions = versions.slice();
@@ -122,6 +137,7 @@ export class LazyDeletion implements ManyChanges {
       skippedLeft -= skipped;
       if (keys === undefined) to = Math.min(part.to, from + child.live - skipped);
       else to = end === undefined ? part.to : lowerBound(keys, end, from, part.to);
+      if (from === to) return child;
       // Each new child gets its parent's copy-on-write generation (`edition`). If a frozen view shares the parent, the view shares these
       // children too, so a later write must copy them.
       return this.#marked(child, node.edition, { from, to, skipped }, part.parts);
@@ -151,7 +167,7 @@ export class LazyDeletion implements ManyChanges {
   #tombstoneAt(at: number): Version {
     for (let parts = this.#parts; this.#tombstones[at] === NO_VERSION; ) {
       const part = parts.findLast(({ from }) => from <= at) as Part;
-      opened(part.node);
+      if (part.node !== undefined) opened(part.node);
       ({ parts } = part);
     }
     return this.#tombstones[at] as Version;

@@ -1,10 +1,14 @@
 /** Decides a check of a rate limit by either algorithm: when it is applied, and at the leader before it is proposed. */
 import type { Keyspace } from '../keyspace/keyspace.js';
+import { INDEXING_WORK_BYTES } from '../keyspace/slots.js';
 import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
 import type { Control } from './control.js';
 import { decideSlot, type LimitDecision } from './take-slot.js';
 import { decideToken } from './take-token.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
+
+/** Most work that the leader does for a command before it proposes. That work is not spread over turns, so a costlier command goes to the log. */
+const EARLY_WORK_BYTES_MAX = 512 * INDEXING_WORK_BYTES;
 
 /** Returns undefined if the put checks no limit, or if `lookUp` does not find the limit's index. */
 export function decideLimit(
@@ -50,7 +54,9 @@ export function limitReached(store: Limited, { operation, author }: Command, tim
   if (operation.kind !== 'txn') return refusalOf(operation);
   if (operation.compares.length > 0 || operation.failure.length > 0) return undefined;
   const responses: Response[] = [];
+  const endBytes = keyspace.workBytes + EARLY_WORK_BYTES_MAX;
   for (const put of operation.success) {
+    if (keyspace.workBytes > endBytes) return undefined;
     const response = refusalOf(put);
     if (response === undefined) return undefined;
     responses.push(response);

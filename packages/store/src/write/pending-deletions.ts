@@ -40,10 +40,17 @@ export class PendingDeletions {
     }
   }
 
-  /** Writes tombstones for about `keysMax` more keys of the oldest deletion in each queue. */
+  /** Writes tombstones for about `keysMax` more keys of the oldest deletions in each queue. */
   expand(keysMax: number): void {
     for (const queue of [this.#scattered, this.#ranges]) {
-      if (queue[0]?.expand(keysMax) === false) queue.shift();
+      let [left, done] = [keysMax, 0];
+      for (const deletion of queue) {
+        const { keysLeft } = deletion;
+        if (left <= 0 || deletion.expand(left)) break;
+        left -= keysLeft;
+        done++;
+      }
+      queue.splice(0, done);
     }
     if (this.#ranges.length === 0) this.#keyspace.leases.expandAt = undefined;
   }

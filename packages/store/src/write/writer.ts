@@ -41,9 +41,10 @@ import type { Applied } from './applied.js';
 import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
 import type { KeptReads } from './kept-results.js';
-import { grantRefusal, type LeaseUndo, updatedLease } from './key-ttl.js';
-import { type DeletedKeys, LazyDeletion, stillLive } from './lazy-deletion.js';
+import { grantRefusal, updatedLease } from './key-ttl.js';
+import { type DeletedKeys, LazyDeletion, MARKING_COST_KEYS, stillLive } from './lazy-deletion.js';
 import { decideLimit } from './limit-check.js';
+import { UndoLog } from './undo-log.js';
 
 export const NO_EVENTS: readonly StoreEvent[] = Object.freeze([]);
 
@@ -61,7 +62,6 @@ export function refused(code: StoreErrorCode): Applied {
  */
 export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
-const NO_DELETIONS: readonly LazyDeletion[] = Object.freeze([]);
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
 type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion'>;
@@ -95,7 +95,7 @@ export class Writer {
   readonly #keyspace: Keyspace;
   readonly #demand: OutputDemand;
   /** See Applied.deferred. */
-  deferred: readonly KeyRange[] = NO_RANGES;
+  readonly deferred: KeyRange[] = [];
   /** Number of key-values that range reads and deletions may still add to the response. Negative once the limit has been exceeded. */
   #resultsLeft: number;
   #reads: CommandReads | undefined;
@@ -113,9 +113,8 @@ export class Writer {
   /** Index of the current operation in execution order. */
   #order = 0;
   readonly #events: StoreEvent[] = [];
-  /** The versions that the command has created, in order. Undefined if the command cannot fail halfway. */
-  #undo: Version[] | undefined;
-  readonly #leaseUndo: LeaseUndo[] = [];
+  /** Undefined if the command cannot fail halfway. */
+  #undo: UndoLog | undefined;
   #computed: Map<PutOperation, Computed> | undefined;
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
@@ -137,7 +136,7 @@ export class Writer {
   readonly #markedKeysMin: number;
   readonly #time: Time;
   /** The deletions whose tombstones are written later. */
-  deletions: readonly LazyDeletion[] = NO_DELETIONS;
+  readonly deletions: LazyDeletion[] = [];
 
   constructor(
     keyspace: Keyspace,
@@ -181,18 +180,12 @@ export class Writer {
 
   /** Runs a transaction that has already been validated. `path` is the result of choosePath(). */
   transaction(txn: TxnOperation, path: readonly boolean[]): Response {
-    const { bytes, historyBytes, chargedBytes, chargedHistoryBytes } = this.#keyspace;
-    this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : [];
+    this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : new UndoLog(this.#keyspace);
     const response = this.#branch(txn, path.values(), 0);
     if (response.kind === 'error') {
-      for (const version of this.#undo?.toReversed() ?? []) this.#keyspace.restore(version);
-      for (const { lease, before } of this.#leaseUndo.toReversed()) {
-        if (before === undefined) this.#keyspace.leases.end(lease);
-        else this.#keyspace.leases.renew(before);
-      }
-      this.#keyspace.leases.left.length = 0;
-      this.#keyspace.bytes = bytes + this.#keyspace.chargedBytes - chargedBytes;
-      this.#keyspace.historyBytes = historyBytes + this.#keyspace.chargedHistoryBytes - chargedHistoryBytes;
+      this.#undo?.rollBack();
+      this.deletions.length = 0;
+      this.deferred.length = 0;
       this.#changes = 0;
       this.#events.length = 0;
       this.hasTooManyEvents = false;
@@ -405,12 +398,12 @@ export class Writer {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
       value = updated;
-      lease = updatedLease(keyspace, operation, operation.update, head, this.#time.keyTimeMs, this.#leaseUndo);
+      lease = updatedLease(keyspace, operation, operation.update, head, this.#time.keyTimeMs, this.#undo?.leases);
     }
     this.#changes++;
     const revision = this.#revision + 1;
     const version = keyspace.put(key, head, value, lease, revision, this.#order);
-    this.#undo?.push(version);
+    this.#undo?.add(version);
     if (this.#demand.watchedWithin !== undefined) {
       this.#events.push({ type: 'put', keyValue: keyspace.keyValue(key, version), previous: this.#before(key, head) });
     }
@@ -438,11 +431,10 @@ export class Writer {
 
   #delete(operation: DeleteOperation): DeleteResponse {
     const { tree, versions } = this.#keyspace;
-    const isUndoable = this.#undo !== undefined;
     const previous: KeyValue[] = [];
-    if (operation.rangeEnd !== undefined && !isUndoable) {
+    if (operation.rangeEnd !== undefined) {
       const count = countLatest(tree.root, versions, operation);
-      if (count >= this.#markedKeysMin) {
+      if (this.#isWorthMarking(count)) {
         if (operation.returnPrevious && this.#takeResults(count)) {
           this.#visitLive(operation, (head) => previous.push(this.#keyspace.keyValue(versions.key(head), head)));
         }
@@ -462,6 +454,11 @@ export class Writer {
     }
     if (operation.rangeEnd !== undefined) left.length = length;
     return { kind: 'delete', revision: this.revisionNow, deleted, previous };
+  }
+
+  /** The threshold counts the command's earlier changes too, because a transaction may delete thousands of ranges just below it. */
+  #isWorthMarking(count: number): boolean {
+    return count >= this.#markedKeysMin || (count >= MARKING_COST_KEYS && this.#changes + count >= this.#markedKeysMin);
   }
 
   /** Counts `count` more key-values towards the response's limit. Returns false if the limit is exceeded. */
@@ -491,9 +488,11 @@ export class Writer {
 
   #deleteLazily(keys: DeletedKeys, span: KeyRange): LazyDeletion {
     this.#keyspace.slots.forget(span);
+    this.#undo?.keepTree();
     const deletion = new LazyDeletion(this.#keyspace, keys, this.#revision + 1, this.#order);
+    this.#undo?.add({ deletion, span });
     this.#changes++;
-    this.deletions = [...this.deletions, deletion];
+    this.deletions.push(deletion);
     return deletion;
   }
 
@@ -509,7 +508,7 @@ export class Writer {
     for (const part of parts) {
       keysLeft -= countLatest(tree.root, versions, part);
       if (keysLeft > 0) continue;
-      this.deferred = [...this.deferred, range];
+      this.deferred.push(range);
       return NO_RANGES;
     }
     return parts;
@@ -557,7 +556,7 @@ export class Writer {
   #deleteKey(key: Key, head: Version): void {
     this.#changes++;
     const tombstone = this.#keyspace.delete(key, head, this.#revision + 1, this.#order);
-    this.#undo?.push(tombstone);
+    this.#undo?.add(tombstone);
     if (this.#demand.watchedWithin !== undefined) this.#addDeleteEvent(head);
   }
 

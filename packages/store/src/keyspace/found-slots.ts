@@ -1,0 +1,107 @@
+/**
+ * The slots that a limit had when its index was built (slots.ts). A limit may have a million, and the build cannot be spread over turns. It
+ * therefore takes linear time, and creates no string or object for a slot.
+ */
+import { countBelow } from '../model/search.js';
+import type { RecordReader } from './record.js';
+import type { Version } from './versions.js';
+
+/** Digits of the largest safe integer. Parsing a longer number would take time that no bound counts. */
+export const DIGITS_MAX = 16;
+const GONE = -1;
+
+export class FoundSlots {
+  /** Number of slots that have not been removed. */
+  size: number;
+  /** In ascending order. */
+  readonly numbers: readonly number[];
+  /** Each slot's last write. */
+  readonly #revisions: number[];
+  readonly #orders: number[];
+  /** A tournament tree. Its second half has the position of each slot, or GONE. Any other item `at` is the older of `2 * at` and `2 * at + 1`. */
+  readonly #winners: number[];
+
+  /** `heads` has the version of each slot in `numbers`. */
+  constructor(record: RecordReader, numbers: readonly number[], heads: readonly Version[]) {
+    const { length } = numbers;
+    this.size = length;
+    this.numbers = numbers;
+    this.#revisions = new Array(length);
+    this.#orders = new Array(length);
+    this.#winners = new Array(2 * length);
+    for (let at = 0; at < length; at++) {
+      record.read(heads[at] as Version);
+      this.#revisions[at] = record.modRevision;
+      this.#orders[at] = record.order;
+      this.#winners[length + at] = at;
+    }
+    for (let at = length - 1; at > 0; at--) this.#play(at);
+  }
+
+  /** The remaining slot that was written first. */
+  get oldest(): number | undefined {
+    return this.size === 0 ? undefined : this.numbers[this.#winners[1] as number];
+  }
+
+  /** Whether the slot at this position of `numbers` remains. */
+  remains(at: number): boolean {
+    return this.#winners[this.numbers.length + at] !== GONE;
+  }
+
+  /** Returns false if the slot is not among the remaining ones. */
+  remove(number: number): boolean {
+    const { numbers } = this;
+    const at = countBelow(numbers.length, (each) => (numbers[each] as number) < number);
+    if (numbers[at] !== number || !this.remains(at)) return false;
+    this.size--;
+    this.#winners[numbers.length + at] = GONE;
+    for (let above = (numbers.length + at) >>> 1; above > 0; above >>>= 1) this.#play(above);
+    return true;
+  }
+
+  #play(at: number): void {
+    const one = this.#winners[2 * at] as number;
+    const other = this.#winners[2 * at + 1] as number;
+    this.#winners[at] = other === GONE || (one !== GONE && this.#isOlder(one, other)) ? one : other;
+  }
+
+  #isOlder(one: number, other: number): boolean {
+    const later = (this.#revisions[one] as number) - (this.#revisions[other] as number);
+    return (later || (this.#orders[one] as number) - (this.#orders[other] as number)) < 0;
+  }
+}
+
+/** Collects the slots among a limit's keys, which must come in key order. Numbers with equally many digits then ascend, so nothing is sorted. */
+export class SlotFinder {
+  readonly #record: RecordReader;
+  readonly #prefixBytes: number;
+  /** Both by the number of digits. */
+  readonly #numbers: number[][] = [];
+  readonly #heads: Version[][] = [];
+
+  constructor(record: RecordReader, prefixBytes: number) {
+    this.#record = record;
+    this.#prefixBytes = prefixBytes;
+  }
+
+  offer(head: Version): void {
+    const { versions } = this.#record;
+    const key = versions.keyHandle(head);
+    const digits = versions.keys.length(key) - this.#prefixBytes;
+    const number = digits > DIGITS_MAX ? undefined : versions.keys.numberFrom(key, this.#prefixBytes);
+    if (number === undefined) return;
+    this.#numbers[digits] ??= [];
+    this.#heads[digits] ??= [];
+    this.#numbers[digits].push(number);
+    this.#heads[digits].push(head);
+  }
+
+  finish(): FoundSlots {
+    return new FoundSlots(this.#record, joined(this.#numbers), joined(this.#heads));
+  }
+}
+
+/** Array.flat() is many times slower. */
+function joined<Item>(lists: readonly Item[][]): Item[] {
+  return ([] as Item[]).concat(...lists.filter((list) => list !== undefined));
+}
