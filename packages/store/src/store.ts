@@ -366,7 +366,9 @@ export class Store extends LeaseQueries {
         return control.leases.has(lease) ? this.#endLeases([lease]) : refused('lease-not-found');
       }
       case 'lease-expire':
-        return this.#endLeases([...new Set(operation.leases)].filter((lease) => control.hasExpired(lease)));
+        return this.#endLeases(
+          [...new Set(operation.leases)].filter((lease) => control.hasExpired(lease, this.keyspace)),
+        );
       default:
         return unreachable(operation);
     }

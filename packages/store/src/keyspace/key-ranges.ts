@@ -30,20 +30,36 @@ export function keyInterval(key: Key): Interval {
   return { from: key, end: `${key}\0` };
 }
 
+export function intervalOf(range: KeyRange): Interval {
+  return { from: range.key, end: endOf(range) ?? NO_END };
+}
+
 export function keyRangeOf({ from, end }: Interval): KeyRange {
   return { key: from, rangeEnd: end === NO_END ? EVERY_KEY_FROM : end };
 }
 
 export class KeyRanges {
   #intervals: Interval[] = [];
-  #isMerged = true;
+  /** Number of leading intervals that are sorted and disjoint. */
+  #merged = 0;
 
   constructor(ranges: readonly KeyRange[] = []) {
     for (const range of ranges) this.add(range);
   }
 
+  /** Adds the smaller set to the larger one, and returns that. */
+  static union(one: KeyRanges, other: KeyRanges): KeyRanges {
+    if (one.#intervals.length < other.#intervals.length) return KeyRanges.union(other, one);
+    one.addAll(other);
+    return one;
+  }
+
+  get isEmpty(): boolean {
+    return this.#intervals.length === 0;
+  }
+
   add(range: KeyRange): void {
-    this.#push({ from: range.key, end: endOf(range) ?? NO_END });
+    this.#push(intervalOf(range));
   }
 
   addAll(other: KeyRanges): void {
@@ -55,6 +71,15 @@ export class KeyRanges {
     for (const { from, end } of other.#intervals) {
       this.#push({ from: prefix + from, end: end === NO_END ? prefixInterval(prefix).end : prefix + end });
     }
+  }
+
+  /** Whether any key of the range is in the set. */
+  meets(range: KeyRange): boolean {
+    this.#merge();
+    const intervals = this.#intervals;
+    const end = endOf(range) ?? NO_END;
+    const next = intervals[countBelow(intervals.length, (at) => (intervals[at] as Interval).end <= range.key)];
+    return next !== undefined && next.from < end && range.key < end;
   }
 
   /** Returns the parts of an interval that are in the set, sorted. */
@@ -90,11 +115,26 @@ export class KeyRanges {
   #push(interval: Interval): void {
     if (interval.from >= interval.end) return;
     this.#intervals.push(interval);
-    this.#isMerged = false;
   }
 
   #merge(): void {
-    if (this.#isMerged) return;
+    if (this.#intervals.length === this.#merged) return;
+    // Validating nested transactions alternates between adding and looking up, and a sort each time would take quadratic time.
+    if (this.#intervals.length < 2 * this.#merged)
+      for (const added of this.#intervals.splice(this.#merged)) this.#insert(added);
+    else this.#sort();
+    this.#merged = this.#intervals.length;
+  }
+
+  #insert({ from, end }: Interval): void {
+    const intervals = this.#intervals;
+    const first = countBelow(intervals.length, (at) => (intervals[at] as Interval).end < from);
+    const after = countBelow(intervals.length, (at) => (intervals[at] as Interval).from <= end);
+    const [low = from, high = end] = first < after ? [intervals[first]?.from, intervals[after - 1]?.end] : [];
+    intervals.splice(first, after - first, { from: low < from ? low : from, end: high > end ? high : end });
+  }
+
+  #sort(): void {
     const sorted = this.#intervals.toSorted((a, b) => (a.from < b.from ? -1 : a.from > b.from ? 1 : 0));
     const merged: Interval[] = [];
     for (const interval of sorted) {
@@ -103,6 +143,5 @@ export class KeyRanges {
       else if (last.end < interval.end) merged[merged.length - 1] = { from: last.from, end: interval.end };
     }
     this.#intervals = merged;
-    this.#isMerged = true;
   }
 }

@@ -4,10 +4,10 @@
  */
 
 import { compareBytes } from '../bytes/bytes.js';
-import { DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
+import { BURY_WORK_BYTES, DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
-import { type Key, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
+import { type Key, type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
 import { Leases, LIGHT_KEY_LEASE_VERSION } from './leases.js';
 import { MARKERS } from './marker-account.js';
@@ -16,7 +16,7 @@ import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js'
 import { RevisionIndex } from './revision-index.js';
 import { Slabs } from './slabs.js';
 import { SlotIndexes } from './slots.js';
-import { Tree } from './tree.js';
+import { rank, Tree } from './tree.js';
 import { isTombstone, NO_VERSION, ROW_BYTES, type Version, Versions } from './versions.js';
 
 /**
@@ -73,7 +73,8 @@ export class Keyspace {
         // The name of a marker is parsed.
         this.workBytes += PERMISSION_WORK_BYTES + (key.startsWith(MARKERS) ? key.length : 0);
       };
-      return this.leases.visitKeys(lease, count, isSkipped);
+      if (this.leases.expandAt === undefined) return this.leases.visitKeys(lease, count, isSkipped);
+      return this.leases.visitKeys(lease, count, (range) => isSkipped?.(range) === true || this.#isDeleted(range));
     },
   };
   /** Bytes of all history that the sweep has freed. */
@@ -157,17 +158,30 @@ export class Keyspace {
    * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
    */
   endLeft(): void {
-    const { leases, tree } = this;
+    const { leases } = this;
     for (const lease of leases.left) {
-      for (const key of leases.keysNow(lease)) {
-        // Call find() only for its side effect. If a lazy range deletion has deleted the key, the lookup detaches the key from its lease.
-        tree.find(key);
-        if (leases.keysNow(lease).has(key)) break;
-      }
-      if (leases.has(lease) && leases.keyCountNow(lease) === 0) leases.end(lease);
+      if (!leases.has(lease) || this.holdsLiveKey(lease)) continue;
+      leases.clear(lease);
+      leases.end(lease);
     }
     leases.left.length = 0;
   }
+
+  /**
+   * Whether the lease holds a live key other than `except`. A key that a lazy range deletion has deleted stays attached until it is looked
+   * up, so runs of such keys are skipped. The answer is the same however far the sweep has come.
+   */
+  holdsLiveKey(lease: LeaseId, except?: Key): boolean {
+    for (const key of this.leases.keysNow(lease).except(this.#isDeleted)) {
+      if (key === except) continue;
+      this.tree.find(key);
+      if (this.leases.keysNow(lease).has(key)) return true;
+    }
+    return false;
+  }
+
+  readonly #isDeleted = (range: KeyRange): boolean =>
+    rank(this.tree.root, this.versions, range.key) === rank(this.tree.root, this.versions, range.rangeEnd as Key);
 
   /**
    * Creates the tombstone for a key that a lazy deletion has so far only marked as deleted. The caller inserts the tombstone into the tree.
@@ -181,6 +195,7 @@ export class Keyspace {
     const historyBytes = deletedBytes(this.keys.length(key), recordBytes);
     this.bytes += VERSION_OVERHEAD_BYTES;
     this.historyBytes += historyBytes;
+    this.workBytes += BURY_WORK_BYTES;
     this.chargedBytes += VERSION_OVERHEAD_BYTES;
     this.chargedHistoryBytes += historyBytes;
     if (lease !== NO_LEASE) this.leases.detach(key, lease);

@@ -21,6 +21,8 @@ export interface StoreOptions {
 
 /** Work for each key that a deletion removes one by one. */
 export const DELETE_WORK_BYTES = 64;
+/** Work for each tombstone of a lazy deletion. A later put of one key may write those of a whole leaf. */
+export const BURY_WORK_BYTES = 8;
 /** Work for each key that the comparison of a range visits. */
 export const COMPARE_WORK_BYTES = 4;
 /** Work for each key of a lease that is checked for a permission. */

@@ -12,6 +12,7 @@
 
 import { assert } from '@quorate/common/assert';
 import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
+import { intervalOf, KeyRanges, keyRangeOf } from '../keyspace/key-ranges.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
@@ -107,21 +108,6 @@ export class HubWatcher implements Watcher, KeyRange {
   }
 }
 
-/** Returns the first key after a range, or EVERY_KEY_FROM if the range has no upper bound. */
-function endOf({ key, rangeEnd }: KeyRange): Key {
-  return rangeEnd ?? `${key}\0`;
-}
-
-function earlierEnd(one: Key, other: Key): Key {
-  if (one === EVERY_KEY_FROM) return other;
-  return other === EVERY_KEY_FROM || one < other ? one : other;
-}
-
-function overlap(one: KeyRange, other: KeyRange): boolean {
-  const end = earlierEnd(endOf(one), endOf(other));
-  return end === EVERY_KEY_FROM || (one.key < end && other.key < end);
-}
-
 /** A watch group and the events that match its key range. */
 export interface Match {
   readonly group: WatchGroup;
@@ -136,6 +122,8 @@ export class WatcherSet {
   /** Number of watchers. */
   size = 0;
   readonly #groups: RangeIndex<WatchGroup> = new RangeIndex();
+  /** The keys of all groups, kept because one transaction may call within() thousands of times. */
+  #watched: KeyRanges | undefined;
   #wantingPrevious = 0;
 
   constructor(position: number, isSynced: boolean) {
@@ -153,22 +141,10 @@ export class WatcherSet {
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. Visits every group. */
+  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. */
   within(range: KeyRange): readonly KeyRange[] {
-    const parts: { key: Key; rangeEnd: Key }[] = [];
-    for (const group of this.#groups.all()) {
-      const key = group.key > range.key ? group.key : range.key;
-      const rangeEnd = earlierEnd(endOf(group), endOf(range));
-      if (rangeEnd === EVERY_KEY_FROM || key < rangeEnd) parts.push({ key, rangeEnd });
-    }
-    parts.sort((left, right) => (left.key < right.key ? -1 : 1));
-    const merged: { key: Key; rangeEnd: Key }[] = [];
-    for (const part of parts) {
-      const last = merged.at(-1);
-      if (last === undefined || (last.rangeEnd !== EVERY_KEY_FROM && last.rangeEnd < part.key)) merged.push(part);
-      else if (earlierEnd(last.rangeEnd, part.rangeEnd) === last.rangeEnd) last.rangeEnd = part.rangeEnd;
-    }
-    return merged;
+    this.#watched ??= new KeyRanges([...this.#groups.all()]);
+    return this.#watched.within(intervalOf(range)).map(keyRangeOf);
   }
 
   /** The first revision that any watcher in the set needs. Visits every watcher. */
@@ -180,7 +156,8 @@ export class WatcherSet {
 
   /** Removes and returns the watchers of keys in `ranges`, except for watchers that start after `revision`. */
   removeWatchersOf(ranges: readonly KeyRange[], revision: number): readonly HubWatcher[] {
-    const groups = [...this.#groups.all()].filter((group) => ranges.some((range) => overlap(group, range)));
+    const keys = new KeyRanges(ranges);
+    const groups = [...this.#groups.all()].filter((group) => keys.meets(group));
     const removed = groups.flatMap(({ watchers }) => [...watchers]).filter(({ next }) => next <= revision);
     for (const watcher of removed) this.remove(watcher);
     return removed;
@@ -198,6 +175,7 @@ export class WatcherSet {
     if (group === undefined) {
       group = new WatchGroup(watcher);
       this.#groups.add(group);
+      this.#watched = undefined;
     }
     group.watchers.add(watcher);
     watcher.set = this;
@@ -212,7 +190,10 @@ export class WatcherSet {
     watcher.next = watcher.position;
     watcher.set = undefined;
     group.watchers.delete(watcher);
-    if (group.watchers.size === 0) this.#groups.remove(group);
+    if (group.watchers.size === 0) {
+      this.#groups.remove(group);
+      this.#watched = undefined;
+    }
     this.size--;
     this.#wantingPrevious -= watcher.wantsPrevious ? 1 : 0;
   }

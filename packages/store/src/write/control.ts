@@ -19,6 +19,7 @@ import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
+import type { Keyspace } from '../keyspace/keyspace.js';
 import type { FrozenGrants } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
@@ -202,13 +203,12 @@ export class Control {
   }
 
   /** Whether the lease exists, and either its deadline has passed or it is abandoned. */
-  hasExpired(lease: LeaseId): boolean {
+  hasExpired(lease: LeaseId, keyspace: Pick<Keyspace, 'holdsLiveKey'>): boolean {
     const info = this.leases.get(lease);
     if (info === undefined) return false;
     if (info.deadlineMs <= this.#timeOf(info)) return true;
-    // keysOf() resolves lazy deletions, so all members agree however far each has come with them.
     const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= ABANDONED_LEASE_VERSION;
-    return mayBeAbandoned && this.leases.keysOf(lease).size === 0;
+    return mayBeAbandoned && !keyspace.holdsLiveKey(lease);
   }
 
   /**

@@ -61,18 +61,11 @@ export function updatedLease(
   return lease;
 }
 
-/**
- * Returns true if `key`, which the lease holds, is its only live key. A lazily deleted key stays attached to its lease until the key is next looked up in
- * the tree. This function therefore looks up each other key before counting it as live.
- */
-function isSole({ leases, tree }: Keyspace, key: Key, lease: LeaseId): boolean {
-  if (leases.keyCountNow(lease) === 1) return true;
-  for (const other of leases.keysNow(lease)) {
-    if (other === key) continue;
-    tree.find(other);
-    // The lookup may have invalidated the tree's saved position.
-    tree.locate(key);
-    if (leases.keysNow(lease).has(other)) return false;
-  }
-  return true;
+/** Returns true if `key`, which the lease holds, is its only live key. */
+function isSole(keyspace: Keyspace, key: Key, lease: LeaseId): boolean {
+  if (keyspace.leases.keyCountNow(lease) === 1) return true;
+  const isShared = keyspace.holdsLiveKey(lease, key);
+  // The search may have invalidated the tree's saved position.
+  keyspace.tree.locate(key);
+  return !isShared;
 }

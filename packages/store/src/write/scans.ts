@@ -14,9 +14,9 @@ const SCAN_LIMIT_VERSION = 7;
 /** A live key may lie among 63 deleted ones. More scans than this are charged for that, because the writes just before them may arrange it. */
 const MANY_SCANS = 128;
 const SPARSE_WEIGHT = 8;
-/** A slot of a rate limit is parsed and sorted, which takes as long as so many plain visits of a key. */
+/** A slot of a rate limit is parsed and indexed, which takes as long as so many plain visits of a key. */
 const SLOT_WEIGHT = 4;
-/** Most keys in the limits of one write that keep no index. Each check sorts those keys, in memory that no quota counts. */
+/** Most keys in the limits of one write that keep no index. Each check indexes those keys, in memory that no quota counts. */
 const UNINDEXED_KEYS_MAX = 16_384;
 /** Bytes of a compared value that take as long as the visit of its key. */
 const VALUE_BYTES = 256;
@@ -42,10 +42,11 @@ export function scansOf(txn: TxnOperation): Scan[] {
     }
   };
   visit(txn);
-  // Limits that do not lie within each other visit no key twice.
+  // Limits that do not lie within each other visit no key twice. A client gathers 32 checks, and far more cost time for each index too.
   let outer: Key | undefined;
   for (const prefix of limits.toSorted()) {
-    if (outer !== undefined && prefix.startsWith(outer)) scans.push({ range: slotRange(prefix), weight: SLOT_WEIGHT });
+    if (limits.length > MANY_SCANS || (outer !== undefined && prefix.startsWith(outer)))
+      scans.push({ range: slotRange(prefix), weight: SLOT_WEIGHT });
     else outer = prefix;
   }
   return scans;

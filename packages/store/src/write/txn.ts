@@ -100,8 +100,8 @@ interface Writes {
  * write the same keys, since only one branch runs.
  */
 function writesOf(branch: readonly Operation[]): Writes | undefined {
-  const puts = new Set<Key>();
-  const deletes = new KeyRanges();
+  let puts = new Set<Key>();
+  let deletes = new KeyRanges();
   for (const operation of branch) {
     if (operation.kind === 'delete' && operation.rangeEnd !== EVERY_KEY_FROM) deletes.add(operation);
   }
@@ -110,13 +110,12 @@ function writesOf(branch: readonly Operation[]): Writes | undefined {
     const success = writesOf(operation.success);
     const failure = writesOf(operation.failure);
     if (success === undefined || failure === undefined) return undefined;
-    const nested = new Set([...success.puts, ...failure.puts]);
-    for (const key of nested) {
-      if (puts.has(key) || deletes.has(key)) return undefined;
-      puts.add(key);
-    }
-    deletes.addAll(success.deletes);
-    deletes.addAll(failure.deletes);
+    const nested = union(success.puts, failure.puts);
+    if (!deletes.isEmpty) for (const key of nested) if (deletes.has(key)) return undefined;
+    const size = puts.size + nested.size;
+    puts = union(puts, nested);
+    if (puts.size < size) return undefined;
+    deletes = KeyRanges.union(KeyRanges.union(deletes, success.deletes), failure.deletes);
   }
   for (const operation of branch) {
     if (operation.kind === 'put') {
@@ -125,6 +124,13 @@ function writesOf(branch: readonly Operation[]): Writes | undefined {
     }
   }
   return { puts, deletes };
+}
+
+/** Adds the smaller set to the larger one, so that deep nesting does not copy all keys at each level. */
+function union(one: Set<Key>, other: Set<Key>): Set<Key> {
+  if (one.size < other.size) return union(other, one);
+  for (const key of other) one.add(key);
+  return one;
 }
 
 /** Whether every branch of the transaction is read-only. Read-only transactions bypass the log [E14]. */

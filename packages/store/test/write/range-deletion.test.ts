@@ -63,6 +63,13 @@ const anyOperation: fc.Arbitrary<Command['operation']> = fc.oneof(
       .tuple(anyKeys, anyKey)
       .map(([{ key, rangeEnd }, kept]) => txn([], [del(key, rangeEnd), put(kept, '', { ignoreValue: true })])),
   },
+  {
+    weight: 2,
+    arbitrary: fc.tuple(fc.array(fc.oneof(anyPut, anyDelete), { maxLength: 5 }), anyKey).map(([all, kept]) => {
+      const nested = all.map((operation) => txn([], [operation]));
+      return txn([], [...nested, del(kept, '\0'), put(kept, '', { ignoreValue: true })]);
+    }),
+  },
   { weight: 1, arbitrary: fc.constantFrom(...LEASES).map((lease) => ({ kind: 'lease-revoke', lease }) as const) },
   // Attach adjacent keys to one lease, so that revoking it deletes a contiguous range.
   {

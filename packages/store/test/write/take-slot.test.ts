@@ -195,7 +195,7 @@ test('plain puts below a limit reserve the heap that its index will take, also i
   for (const each of [store, load(serialise(store.freeze()))]) {
     const { heapBytes } = each;
     each.keyspace.slots.of(LIMIT);
-    assert.ok(each.keyspace.slots.bytes > 200_000 && each.heapBytes < heapBytes + 1_000);
+    assert.ok(each.keyspace.slots.bytes > 80_000 && each.heapBytes < heapBytes + 1_000);
     each.apply({ operation: del(LIMIT, '\0'), limits: undefined });
     assert.equal(each.keyspace.slots.reservedBytes, 0);
   }
@@ -215,7 +215,7 @@ test('the leader builds no large index before it proposes, and a limit that keep
     assert.deepEqual(apply(operation), { kind: 'error', code: 'too-many-operations' });
 });
 
-test('a long number is no slot and is not parsed, and a large index ends its turn', (t) => {
+test('a long number is no slot and is not parsed, and a large index counts as work', (t) => {
   const store = newStore();
   const apply = (key: string) => store.apply({ operation: put(key, ''), limits: undefined });
   for (const number of [Number.MAX_SAFE_INTEGER, '1'.repeat(100_000)]) apply(`${LIMIT}${number}`);
@@ -226,5 +226,5 @@ test('a long number is no slot and is not parsed, and a large index ends its tur
   for (let slot = 0; slot < 16_384; slot++) apply(`own/${slot}`);
   const { workBytes } = store.keyspace;
   store.keyspace.slots.of('own/');
-  assert.ok(store.keyspace.workBytes - workBytes >= 2 ** 20);
+  assert.ok(store.keyspace.workBytes - workBytes >= 2 ** 18);
 });

@@ -1,0 +1,144 @@
+/** Tests that one command visits few keys, whatever it deletes, undoes or finds deleted. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { apply, del, platform, put, sweepAll, txn } from '@quorate/testkit/common/store';
+import { type Command, type Operation, type PutOperation, Store } from '../../src/index.js';
+import { limitReached } from '../../src/write/limit-check.js';
+import { validateOperation } from '../../src/write/txn.js';
+
+const KEYS = 16_000;
+const name = (at: number): string => `k${10_000 + at}`;
+const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
+  Array.from({ length: count }, (_, at) => make(at));
+const lasting = (key: string, lease: bigint): PutOperation =>
+  put(key, '', { lease, update: { computation: undefined, ttlMs: 5_000 } });
+const keep = (key: string): PutOperation => put(key, '', { ignoreLease: true });
+const check = (prefix: string, lease: number): PutOperation =>
+  put(prefix, '', { lease: BigInt(lease), update: { computation: undefined, ttlMs: 5_000, slots: 1 } });
+
+/** All keys share the lease of the key `z`. */
+function filled(key: (at: number) => string = name): Store {
+  const store = new Store(platform, { collectEvents: false });
+  store.raiseClusterVersion(7);
+  apply(store, lasting('z', 1n));
+  apply(
+    store,
+    txn(
+      [],
+      times(KEYS, (at) => put(key(at), '', { lease: 1n })),
+    ),
+  );
+  return store;
+}
+
+function versionsWrittenBy(store: Store, operation: Command['operation']): number {
+  const { count } = store.keyspace.versions;
+  assert.notEqual(apply(store, operation).kind, 'error');
+  return store.keyspace.versions.count - count;
+}
+
+test('a large deletion stays lazy in a transaction that may fail', () => {
+  for (const other of [keep('z'), check('quorate/limits/a/', 2)])
+    assert.ok(versionsWrittenBy(filled(), txn([], [del('k', 'l'), other])) < 200);
+});
+
+test('a transaction that fails takes back its lazy deletions, and the changes around them', () => {
+  const store = filled();
+  apply(store, del(name(100), name(3_000)));
+  const before = [store.stateHash(), store.keyCount, store.leaseKeys(1n)];
+  const nested = (...operations: Operation[]): Operation => txn([], operations);
+  const operations = [
+    nested(lasting(name(2_000), 2n), put('k2', '')),
+    nested(del(name(50), name(9_000))),
+    del(name(8_000), '\0'),
+    lasting(name(12_000), 3n),
+    put('new', ''),
+    keep('z'),
+  ];
+  assert.deepEqual(apply(store, txn([], operations)), { kind: 'error', code: 'key-not-found' });
+  store.checkInvariants();
+  assert.deepEqual([store.stateHash(), store.keyCount, store.leaseKeys(1n)], before);
+});
+
+test('many ranges below the threshold are deleted lazily, and swept together', () => {
+  const store = filled();
+  const folders = times(20, (at) => del(name(800 * at), name(800 * at + 800)));
+  assert.ok(versionsWrittenBy(store, txn([], folders)) < 2_500);
+  assert.equal(store.sweep(KEYS), false);
+  sweepAll(store);
+  store.checkInvariants();
+});
+
+test('no command visits the lazily deleted keys of a lease to learn whether others are left', () => {
+  const expiry = { kind: 'lease-expire', leases: [1n], timeMs: 1 } as const;
+  for (const [operation, leases] of [
+    [lasting('z', 2n), 1],
+    [del('z'), 0],
+    [expiry, 1],
+  ] as const) {
+    const store = filled();
+    apply(store, del('k', 'l'));
+    assert.ok(versionsWrittenBy(store, operation) < 300);
+    assert.equal(store.leaseCount, leases);
+    store.checkInvariants();
+  }
+});
+
+test('building an index creates no string for a slot', (t) => {
+  const store = filled((at) => `quorate/limits/a/${at}`);
+  const { mock } = t.mock.method(store.keyspace.keys, 'text');
+  const { size, oldest, lowestFree } = store.keyspace.slots.of('quorate/limits/a/');
+  assert.deepEqual([size, oldest, lowestFree, mock.callCount()], [KEYS, 0, KEYS, 0]);
+});
+
+test("deleted keys count towards an index's work, and the leader's early checks are bounded for a whole command", () => {
+  const store = filled((at) => `a/${at % 250}x/${100 + Math.floor(at / 250)}`);
+  const checks = times(250, (at) => check(`a/${at}x/`, at + 2));
+  const early = (count: number) =>
+    limitReached(store, { operation: txn([], checks.slice(0, count)), limits: undefined }, 0);
+  assert.deepEqual([early(2)?.kind, early(40)], ['txn', undefined]);
+  apply(store, del('a/0x/101', 'a/0x0'));
+  const [sparse, single] = ['a/0x/', 'a/1x/16'].map((prefix) => {
+    const { workBytes } = store.keyspace;
+    store.keyspace.slots.of(prefix);
+    return store.keyspace.workBytes - workBytes;
+  });
+  assert.ok((sparse as number) > (single as number));
+});
+
+test('a write with over 128 limits counts the keys of all', () => {
+  const store = filled((at) => `quorate/limits/${at % 128}x/${at}`);
+  for (const round of [1, 2])
+    apply(
+      store,
+      txn(
+        [],
+        times(KEYS, (at) => put(`quorate/limits/${at % 128}x/${round * KEYS + at}`, '')),
+      ),
+    );
+  const run = (count: number) =>
+    apply(
+      store,
+      txn(
+        [],
+        times(count, (at) => check(`quorate/limits/${at}x/`, at + 2)),
+      ),
+    );
+  assert.deepEqual([run(128).kind, run(129)], ['txn', { kind: 'error', code: 'too-many-operations' }]);
+});
+
+test('validation does not sort or copy the writes of nested transactions again for each', () => {
+  let reads = 0;
+  // Each comparison of such a key calls valueOf().
+  const counted = (text: string): string =>
+    Object.assign(Object(text), {
+      valueOf: () => {
+        reads++;
+        return text;
+      },
+    });
+  const writes = times(1_000, (at) => txn([], [at % 2 === 0 ? del(counted(name(at))) : put(name(at), '')]));
+  const deep = times(100, String).reduce((inner) => txn([], [inner]), txn([], writes));
+  assert.equal(validateOperation(deep, 16_384), undefined);
+  assert.ok(reads < 40_000, String(reads));
+});
