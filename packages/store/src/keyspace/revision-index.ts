@@ -145,7 +145,7 @@ export class RevisionIndex {
     const last = this.#last;
     if (last === undefined) throw new Error('there is no change to take back');
     this.#count--;
-    this.#deletions.delete(-last.version(last.length - 1));
+    this.#deletions.delete(-Number(last.version(last.length - 1)));
     last.pop();
     if (last.length === (this.#chunks.length === 1 ? this.#start : 0)) {
       this.#chunks.pop();

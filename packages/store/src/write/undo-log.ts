@@ -44,7 +44,7 @@ export class UndoLog {
     const keyspace = this.#keyspace;
     if (this.#kept !== undefined) {
       keyspace.tree.returnTo(this.#kept.root);
-      for (const change of this.#changes.splice(this.#kept.changes).reverse()) {
+      for (const change of this.#changes.splice(this.#kept.changes).toReversed()) {
         if (typeof change === 'number') {
           keyspace.discard(change);
         } else {
@@ -53,8 +53,8 @@ export class UndoLog {
         }
       }
     }
-    for (const version of this.#changes.reverse()) keyspace.restore(version as Version);
-    for (const { lease, before } of this.leases.reverse()) {
+    for (const version of this.#changes.toReversed()) keyspace.restore(version as Version);
+    for (const { lease, before } of this.leases.toReversed()) {
       if (before === undefined) keyspace.leases.end(lease);
       else keyspace.leases.renew(before);
     }

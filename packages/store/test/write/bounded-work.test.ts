@@ -12,6 +12,7 @@ const times = <Item>(count: number, make: (at: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 const lasting = (key: string, lease: bigint): PutOperation =>
   put(key, '', { lease, update: { computation: undefined, ttlMs: 5_000 } });
+const nested = (...operations: Operation[]): Operation => txn([], operations);
 const keep = (key: string): PutOperation => put(key, '', { ignoreLease: true });
 const check = (prefix: string, lease: number): PutOperation =>
   put(prefix, '', { lease: BigInt(lease), update: { computation: undefined, ttlMs: 5_000, slots: 1 } });
@@ -46,7 +47,6 @@ test('a transaction that fails takes back its lazy deletions, and the changes ar
   const store = filled();
   apply(store, del(name(100), name(3_000)));
   const before = [store.stateHash(), store.keyCount, store.leaseKeys(1n)];
-  const nested = (...operations: Operation[]): Operation => txn([], operations);
   const operations = [
     nested(lasting(name(2_000), 2n), put('k2', '')),
     nested(del(name(50), name(9_000))),
