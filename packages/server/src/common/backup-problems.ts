@@ -41,10 +41,10 @@ export function withoutPlace(backup: BackupStatus): BackupStatus {
   return { ...backup, url: '(hidden)', problem: backup.problem && hidden, warning: backup.warning && hidden };
 }
 
-function pendingText({ state, pendingMs, earliestMs }: BackupStatus): string {
+function pendingText({ state, pendingMs }: BackupStatus): string {
   if (pendingMs > 0) return `${Math.ceil(pendingMs / 1000)} s of writes wait`;
   // Operators take the other phrase to mean that a restore would work.
-  return state === 'ok' || earliestMs !== undefined ? 'all writes are uploaded' : state;
+  return state === 'ok' ? 'all writes are uploaded' : state;
 }
 
 function dateText(dateMs: number): string {

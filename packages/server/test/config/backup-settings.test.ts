@@ -118,11 +118,11 @@ test("the status gives the leader's problem once, and names a member without set
   assert.deepEqual([backupProblems(views.slice(2)), backupSummary(views.slice(2))], [[], undefined]);
 });
 
-test('the status calls no write uploaded before a full backup is known', () => {
-  const { earliestMs: _earliestMs, problem: _problem, ...rest } = FAILING;
+test('the status calls no write uploaded before the leader has seen a full backup', () => {
+  const { problem: _problem, ...rest } = FAILING;
   assert.equal(
     backupSummary([{ name: 'a', role: 'leader', backup: { ...rest, state: 'starting', pendingMs: 0 } }]),
-    'backup to s3://bucket: starting, no full backup is known yet, never verified',
+    'backup to s3://bucket: starting, restorable from 2030-01-01T00:00:00Z, never verified',
   );
 });
 

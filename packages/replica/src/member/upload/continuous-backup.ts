@@ -155,7 +155,7 @@ export class ContinuousBackup {
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
     // The next leader cannot find out what this member has seen, because the uploads since have erased the evidence.
-    const place = this.#uploader === undefined && otherPlace(this.#context.start, earliestMs);
+    const place = this.#uploader === undefined && otherPlace(this.#context, earliestMs);
     const isNew = place && progress.warning?.includes(place) !== true;
     const warnings = [progress.warning, isNew && place, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
@@ -216,7 +216,7 @@ export class ContinuousBackup {
   }
 
   #look(): void {
-    const { replica, backlog } = this.#context;
+    const { replica, backlog, start } = this.#context;
     if (this.#isOver || replica.hasHalted) return this.stop();
     backlog.look();
     this.#followTimeline();
@@ -228,6 +228,9 @@ export class ContinuousBackup {
       if (isDeposed && uploader.isFinished && uploader.isComplete) this.#resign();
     }
     const progress = this.#progress;
+    // The older files are back. Once retention has deleted them, they would seem to be missing again.
+    if (progress.state === 'ok' && (progress.earliestMs ?? Infinity) < (start.missedMs ?? 0))
+      start.missedMs = undefined;
     // Without a timeline the backup begins with a full, and needs no earlier entry.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;

@@ -40,13 +40,14 @@ export class FollowersNotes {
   }
 
   /** Whether the place lacks the noted writer's file. Another writer's proves nothing, because this leader may have got that far by now. */
-  async isShort({ archive, attempts }: LeaderContext, foundIndex: number): Promise<boolean> {
+  async isShort({ archive, attempts, start }: LeaderContext, foundIndex: number): Promise<boolean> {
     const noted = this.#highest;
     if (noted === undefined) return false;
     this.#checkedIndex = noted.index;
     return await attempts.repeated(async (signal) => {
       if (await reaches(archive, noted, signal)) return false;
-      if (foundIndex === 0) return true;
+      // A timeline of which there was no trace has its own warning, which ends when the files are back.
+      if (foundIndex === 0) return start.missedMs === undefined;
       // Retention may have deleted the file while the follower was down.
       const oldest = (await listFulls(archive, noted.timeline, signal)).find(isFinished);
       return oldest !== undefined && oldest.index < noted.index;

@@ -25,7 +25,7 @@ import {
 } from '@quorate/archive';
 import { AHEAD_MS_MAX } from '../../core/maintenance/date-entries.js';
 import type { Branch } from '../../core/members/timeline.js';
-import type { Start } from './context.js';
+import type { MemberContext } from './context.js';
 
 /** Number of entries before the applied index at which the search for the newest log file starts, and the factor of each further try. */
 const FIRST_DISTANCE = 256;
@@ -129,11 +129,13 @@ export function otherKey(fulls: readonly Full[]): string | undefined {
 }
 
 /** Returns a warning if the member has found an older backup, or while the prefix has nothing from before it missed its timeline there. */
-export function otherPlace({ missedMs, wasShort }: Start, earliestMs: number | undefined): string | undefined {
+export function otherPlace({ start, replica, ids }: MemberContext, earliestMs: number | undefined): string | undefined {
+  const { missedMs, wasShort } = start;
+  const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
   if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
-    return "the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart that member if the URL is new";
+    return `the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart ${name} if the URL is new`;
   if (wasShort !== true) return undefined;
-  return 'the backup lacked files that were uploaded before, so the leader may write to an older copy: check its mount or S3 endpoint, and restart that member';
+  return `the backup lacked files that were uploaded before, so the leader may write to an older copy: check the mount or S3 endpoint of ${name}, and restart that member`;
 }
 
 /** Sentences about the other timelines of the prefix. */

@@ -29,6 +29,7 @@ import {
   noteUnchosen,
   planRetention,
   proveRetention,
+  type RetentionPlan,
   type Timeline,
   type TimelineRecord,
   type Upload,
@@ -216,7 +217,7 @@ export class Uploader {
   async #checkFollowersNotes(): Promise<void> {
     if (!(await this.#followersNotes.isShort(this.#context, this.#foundIndex))) return;
     this.#context.start.wasShort = true;
-    this.#warnings.set('place', otherPlace(this.#context.start, undefined));
+    this.#warnings.set('place', otherPlace(this.#context, undefined));
   }
 
   async #claimPlace(): Promise<void> {
@@ -346,7 +347,7 @@ export class Uploader {
     if (await isShort(context, this.#uploadedIndex)) context.start.wasShort = true;
     const claim = await claimTimeline(context, this.#uploadedIndex > 0);
     // The warning precedes the uploads, which erase the evidence.
-    this.#warnings.set('place', otherPlace(context.start, undefined));
+    this.#warnings.set('place', otherPlace(context, undefined));
     context.changed();
     if (claim.kind === 'refused') return await this.#refuse(claim.problem);
     if (claim.kind === 'proposed') {
@@ -361,7 +362,10 @@ export class Uploader {
     this.#refusal = undefined;
     if (next.kind === 'fork') return await this.#branch(record);
     this.#foundIndex = next.foundIndex;
-    if (next.foundIndex === 0) await disownChildren(context, record);
+    if (next.foundIndex === 0) {
+      this.#dates = {};
+      await disownChildren(context, record);
+    }
     if (next.kind === 'unread') this.#log = await repeatedLog(context, record.id, this.#writers[0], next.index);
     this.#record = record;
     if (next.kind === 'unread') return this.#loseBase(undefined);
@@ -527,14 +531,17 @@ export class Uploader {
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warnings.set('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warnings.set('place', otherPlace(this.#context.start, timeline.earliest?.timeMs));
+    this.#warnings.set('place', otherPlace(this.#context, timeline.earliest?.timeMs));
     this.#warnings.set('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
     this.#warnings.set('damage', notedDamage(timeline).at(-1)?.message);
     this.#warnings.set('key', otherKey(timeline.fulls));
     this.#warnings.set('rehearsal', timeline.unreadRehearsal);
     const verifiedMs = timeline.rehearsal?.timeMs;
+    // A listing without a full outdates the known date. This leader may have finished a full since.
+    const ownMs = this.#base === 'present' ? this.#newestFull?.timeMs : undefined;
     this.#dates = {
       ...this.#dates,
+      earliestMs: this.#retentionOf(timeline).earliest?.timeMs ?? ownMs,
       verifiedMs: isInFuture(verifiedMs ?? 0, calendar.dateMs()) ? undefined : verifiedMs,
     };
     if (this.#record !== record) return;
@@ -608,16 +615,17 @@ export class Uploader {
     return timeline;
   }
 
+  #retentionOf({ fulls, notes }: Timeline): RetentionPlan {
+    const { calendar, keeps, limits } = this.#context;
+    const [keepMs, stepMsMax] = [keeps.longestMs(notes.ends), limits.fullMs + limits.surveyMs];
+    return planRetention(fulls, { nowMs: calendar.dateMs(), keepMs, stepMsMax, writer: this.#writers[0] });
+  }
+
   async #prune(record: TimelineRecord, timeline: Timeline): Promise<void> {
-    const { id, fulls } = timeline;
-    const { archive, attempts, calendar, keeps, limits } = this.#context;
-    const { fullMs, surveyMs } = limits;
-    const keepMs = keeps.longestMs(timeline.notes.ends);
-    const window = { nowMs: calendar.dateMs(), keepMs, stepMsMax: fullMs + surveyMs, writer: this.#writers[0] };
-    const plan = planRetention(fulls, window);
-    // A listing without a full outdates the known date. This leader may have finished a full since.
-    const ownMs = this.#base === 'present' ? this.#newestFull?.timeMs : undefined;
-    this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs ?? ownMs };
+    const { id } = timeline;
+    const { archive, attempts, limits } = this.#context;
+    const plan = this.#retentionOf(timeline);
+    if (plan.fulls.some(isFinished)) this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.
       if (plan.earliest?.index !== this.#provenIndex || timeline.notes.bad.length > 0) {

@@ -1,4 +1,4 @@
-/** Tests what a cluster does about other writers in its prefix, and about files that are old or lost. */
+/** Tests what a cluster does about other writers in its prefix, about other keys, and about child timelines. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import {
@@ -6,7 +6,6 @@ import {
   BackupKey,
   BucketError,
   deleteTimeline,
-  noteBad,
   planPrune,
   readCatalog,
   readTimelines,
@@ -17,7 +16,6 @@ import { Directory, removalContext } from '../../../src/core/members/directory.j
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../../src/rebuild/revision-gap.js';
 import { verify } from '../../../src/rebuild/verify.js';
-import { SnapshotFramer } from '../../../src/wal/format/snapshot-stream.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
@@ -164,55 +162,6 @@ test('only the first of two proposed timelines counts, and a state without one k
   assert.deepEqual(Directory.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
 });
 
-test('pruning deletes old files, and every moment of the window can still be restored', async () => {
-  const keepMs = 10_000;
-  const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, surveyMs: 3_000 } });
-  const [oldest = ''] = backed.names('/done');
-  for (const lease of [1n, 2n]) backed.leader.grant(lease, 600);
-  backed.leader.put('leased', '', 2n);
-  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
-  const moments: { readonly timeMs: number; readonly revision: number }[] = [];
-  for (let at = 0; at < 15; at += 1) {
-    await backed.write(1, 2_100);
-    moments.push({ timeMs: dateMs(), revision: backed.leader.store.revision });
-  }
-  assert.ok(!backed.bucket.files.has(oldest) && backed.logs.length < 10 && backed.fulls <= 5);
-  const { earliestMs = Infinity } = backed.status();
-  assert.ok(earliestMs <= dateMs() - keepMs);
-  const kept = moments.filter(({ timeMs }) => timeMs >= earliestMs);
-  assert.ok(kept.length >= 5 && kept.length < 10);
-  for (const { timeMs, revision } of kept) {
-    assert.equal((await restored(backed.archive, { kind: 'time', timeMs })).store.revision, revision);
-  }
-});
-
-test('a clock that jumps far ahead does not prune the window, and leaves a warning when it is set back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 4_000, surveyMs: 3_000 } });
-  await backed.write(8, 2_100);
-  const files = backed.names('');
-  backed.leader.dateErrorMs = 365 * 86_400_000;
-  await backed.write(4, 2_100);
-  assert.deepEqual(
-    files.filter((name) => !backed.bucket.files.has(name)),
-    [],
-  );
-  assert.equal(backed.status().warning, undefined);
-  backed.leader.dateErrorMs = 0;
-  await backed.write(2, 2_100);
-  assert.match(backed.status().warning ?? '', /^a clock was ahead.*restore by revision/);
-});
-
-test('a bucket that refuses deletions causes only a warning', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 } });
-  backed.bucket.intercept = async (operation, _name, perform) => {
-    if (operation === 'delete') throw new BucketError('denied', 'the file is locked');
-    return perform();
-  };
-  await backed.write(10, 1_000);
-  const { state, warning } = backed.status();
-  assert.deepEqual([state, warning], ['ok', 'old files were not deleted: the file is locked']);
-});
-
 for (const [name, part] of [
   ['a log file', '/log/'],
   ['every file', ''],
@@ -226,12 +175,6 @@ for (const [name, part] of [
     await backed.assertRestores();
   });
 }
-
-test('every member knows the date of the last rehearsal', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 2_000 } });
-  await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
-  await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
-});
 
 const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
 const BRIEF = { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 };
@@ -254,41 +197,6 @@ test('a leader whose key cannot read the backup warns, and deletes nothing that 
   assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
 });
 
-test('retention does not wait for an hour if moments are kept for a minute', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 30_000 } });
-  const first = backed.names('/full/');
-  await backed.write(20, 10_000);
-  assert.ok(first.length > 0 && first.every((name) => !backed.bucket.files.has(name)));
-});
-
-test('retention keeps the last sound full while the later ones are damaged', async () => {
-  const backed = await BackedUpCluster.started({ limits: BRIEF });
-  const sound = backed.names('/full/');
-  backed.bucket.intercept = async (operation, name, perform) => {
-    const result = perform();
-    if (operation === 'put' && name.endsWith('/000000')) backed.bucket.files.get(name)?.fill(0, 70);
-    return result;
-  };
-  await backed.write(12, 1_000);
-  assert.match(backed.status().warning ?? '', /old files were not deleted: .* is damaged/);
-  assert.ok(sound.every((name) => backed.bucket.files.has(name)));
-});
-
-test('retention keeps the last sound full while the later ones were damaged in memory', async (t) => {
-  const backed = await BackedUpCluster.started({ limits: BRIEF });
-  const sound = backed.names('/full/');
-  const fill = Buffer.from('marker');
-  const blocks = Reflect.get(SnapshotFramer.prototype, 'blocks');
-  t.mock.method(SnapshotFramer.prototype, 'blocks', function (this: SnapshotFramer, slice: Uint8Array) {
-    const bytes = Buffer.from(slice);
-    if (bytes.includes(fill)) bytes[bytes.indexOf(fill)] = 0;
-    return blocks.call(this, bytes);
-  });
-  await backed.write(12, 1_000, 'marker');
-  assert.match(backed.status().warning ?? '', /old files were not deleted: .* cannot be loaded/);
-  assert.ok(sound.every((name) => backed.bucket.files.has(name)));
-});
-
 test('a rehearsal only warns of the fulls from before encryption was turned on', async () => {
   const backed = await BackedUpCluster.started();
   await backed.write(1, 1_500);
@@ -296,67 +204,6 @@ test('a rehearsal only warns of the fulls from before encryption was turned on',
   await backed.write(2, 1_500);
   const { warnings } = await verify(new Archive({ bucket: backed.bucket, keys: [keyOf(1)] }));
   assert.match(warnings.join(), /done is not encrypted/);
-});
-
-test('an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
-  await backed.write(2, 1_500);
-  backed.bucket.files.clear();
-  await backed.write(1);
-  await backed.uploaded();
-  await backed.assertRestores();
-  await backed.run(12_000);
-  const { earliestMs = Infinity } = backed.status();
-  backed.bucket.files.clear();
-  await backed.until(() => backed.fulls === 1, 6_000);
-  await backed.assertRestores();
-  await backed.until(() => (backed.status().earliestMs ?? 0) >= earliestMs + 12_000, 1_000);
-  assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
-});
-
-test('a full does not count if the bucket was emptied during its upload', async () => {
-  const backed = new BackedUpCluster();
-  const { bucket } = backed;
-  const working = bucket.intercept;
-  bucket.intercept = async (operation, name, perform) => {
-    if (operation === 'put' && name.endsWith('/done')) {
-      bucket.files.clear();
-      bucket.intercept = working;
-    }
-    return perform();
-  };
-  await backed.uploaded();
-  await backed.assertRestores();
-});
-
-test('a rehearsal that the members may not read is only a warning', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
-  backed.bucket.intercept = async (_operation, name, perform) => {
-    if (name.includes('/verified/')) throw new BucketError('denied', 'EACCES');
-    return perform();
-  };
-  await backed.until(() => backed.status().warning !== undefined, 5_000);
-  assert.match(`${backed.status().state} ${backed.status().warning}`, /^ok the record of .* cannot be read: EACCES$/);
-});
-
-test('the longest retention of any member counts, also while that member is down, until all have a shorter one', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { ...BRIEF, keepMs: 60_000, progressMs: 1_000 } });
-  const [oldest = ''] = backed.names('/done');
-  const { leader, cluster } = backed;
-  await backed.write(1, 1_500);
-  const { followers } = cluster;
-  leader.kill();
-  for (const member of followers) {
-    backed.configure(member, { limits: BRIEF });
-    member.kill();
-    member.start();
-  }
-  await backed.write(8, 1_000);
-  leader.start();
-  await backed.write(4, 1_000);
-  assert.ok(backed.bucket.files.has(oldest));
-  backed.configure(leader, { limits: BRIEF });
-  await backed.until(() => !backed.bucket.files.has(oldest));
 });
 
 test('a time that a clock has skipped is refused, also once the wrong date has come', async () => {
@@ -627,92 +474,6 @@ test('a pruned timeline that comes back is not passed over for its child', async
   leader.start();
   await backed.write(2, 1_500);
   assert.deepEqual(backed.names('/_notes/left-'), [`${timeline}/_notes/left-${OTHER}`]);
-});
-
-test('a member that starts at a bare mount point warns until the disk is back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
-  const { leader, bucket } = backed;
-  await backed.write(1, 1_500);
-  leader.kill();
-  const disk = new Map(bucket.files);
-  bucket.files.clear();
-  leader.start();
-  await backed.write(3, 1_500);
-  assert.match(backed.status().warning ?? '', /mount the backup's disk/);
-  bucket.files.clear();
-  for (const [name, bytes] of disk) bucket.files.set(name, bytes);
-  await backed.write(4, 1_500);
-  assert.equal(backed.status().warning, undefined);
-  await backed.assertRestores();
-});
-
-for (const [folder, writes] of [
-  ['/000000', 0],
-  ['/log/', 2],
-] as const) {
-  test(`the leader takes a full once a rehearsal has failed at ${folder}`, async () => {
-    const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
-    await backed.write(writes, 1_500);
-    backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
-    await assert.rejects(verify(backed.archive), { kind: 'damaged' });
-    await backed.run(10_000);
-    assert.equal(backed.fulls, 2);
-    await backed.assertRestores();
-  });
-}
-
-test("a replica of a live bucket restores, although it lacks the last files and has the leader's note", async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
-  await backed.write(6, 1_000);
-  const noted = backed.names('/end-').join();
-  while (backed.names('/end-').join() === noted) await backed.write(1, 500);
-  for (const name of backed.names('/log/').slice(-3)) backed.bucket.files.delete(name);
-  assert.ok((await restored(backed.archive, { kind: 'latest' })).store.revision > 6);
-});
-
-test('the date of a rehearsal on a machine whose clock was ahead does not count, and does not stay', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
-  const { timeline = '' } = backed.status();
-  for (const [timeMs, expected] of [
-    [8e12, undefined],
-    [1_234, 1_234],
-  ] as const) {
-    await backed.archive.writeRehearsal(timeline, { timeMs, index: 1, revision: 1 });
-    await backed.run(2_500);
-    assert.equal(backed.status().verifiedMs, expected);
-  }
-});
-
-test('no restore takes a full that lacks its hash, and a rehearsal says if it cannot note that', async (t) => {
-  const { archive: plain } = new BackedUpCluster();
-  const seal = plain.sealDone.bind(plain);
-  t.mock.method(Archive.prototype, 'sealDone', (done: Parameters<typeof seal>[0]) => seal({ ...done, stateHash: '0' }));
-  const { archive } = await BackedUpCluster.started();
-  await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not have the hash that it records/);
-  t.mock.method(archive.bucket, 'put', () => Promise.reject(new BucketError('denied', 'read only')));
-  await assert.rejects(verify(archive), /the hash that it records; the bucket has refused a note/);
-});
-
-test('a rehearsal clears only the notes of the files that it has read', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, surveyMs: 3_000 } });
-  await backed.write(8, 1_000);
-  for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
-  assert.equal((await verify(backed.archive)).warnings.length, 2);
-  await backed.run(4_000);
-  assert.match(backed.status().warning ?? '', /verify` has failed at it/);
-  await verify(backed.archive, { isWhole: true });
-  assert.deepEqual(backed.names('/bad-'), []);
-});
-
-test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, surveyMs: 3_000 } });
-  await backed.write(1);
-  await backed.until(() => backed.fulls === 2);
-  for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))
-    backed.bucket.files.get(name)?.fill(0, 62);
-  await assert.rejects(verify(backed.archive), { kind: 'damaged' });
-  await backed.run(4_000);
-  await backed.assertRestores();
 });
 
 test('the entries that a leader with a wrong key uploads again leave the old moments to the old key', async () => {
