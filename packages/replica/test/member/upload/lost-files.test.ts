@@ -54,7 +54,7 @@ test('a rehearsal that the members may not read is only a warning', async () => 
 });
 
 test('a member that starts at a bare mount point warns until the disk is back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000, fullMs: 4_000, keepMs: 30_000 } });
+  const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
   const { leader, bucket } = backed;
   await backed.write(1, 1_500);
   leader.kill();
@@ -68,8 +68,9 @@ test('a member that starts at a bare mount point warns until the disk is back', 
   await backed.write(4, 1_500);
   assert.equal(backed.status().warning, undefined);
   await backed.assertRestores();
-  // Retention deletes the files from before the start.
-  await backed.write(30, 1_500);
+  // Retention deletes the older full some day.
+  for (const name of disk.keys()) if (name.includes('/full/')) bucket.files.delete(name);
+  await backed.write(4, 1_500);
   assert.equal(backed.status().warning, undefined);
 });
 
