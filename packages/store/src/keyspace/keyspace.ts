@@ -13,7 +13,7 @@ import { Leases, LIGHT_KEY_LEASE_VERSION } from './leases.js';
 import { MARKERS } from './marker-account.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
-import { RevisionIndex } from './revision-index.js';
+import { DELETION_HEAP_BYTES, RevisionIndex } from './revision-index.js';
 import { Slabs } from './slabs.js';
 import { SlotIndexes } from './slots.js';
 import { rank, Tree } from './tree.js';
@@ -313,9 +313,8 @@ export class Keyspace {
    * arrays take less than one byte per version.
    */
   get heapBytes(): number {
-    return (
-      this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes + this.versions.count + this.slots.reservedBytes
-    );
+    const keyBytes = this.keys.count * KEY_OVERHEAD_BYTES + this.keys.stringBytes;
+    return keyBytes + this.versions.count + this.slots.reservedBytes + this.changes.deletions * DELETION_HEAP_BYTES;
   }
 
   /** See Store.streamBytes. */

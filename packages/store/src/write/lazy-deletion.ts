@@ -42,8 +42,12 @@ import type { Key, KeyRange } from '../model/types.js';
  * immediately.
  */
 export const MARKED_DELETION_KEYS_MIN = 1000;
+/** The same, once a command has made that many changes. A deletion stays on the heap until compaction, so a smaller one would outweigh its keys. */
+export const FURTHER_DELETION_KEYS_MIN = 128;
 /** Marking a range takes as long as deleting so many keys one by one. */
-export const MARKING_COST_KEYS = 8;
+const MARKING_COST_KEYS = 8;
+/** Allocating the list of tombstones takes time too, and a deletion that is taken back can be repeated without end. */
+const LISTED_KEYS_PER_WORK_BYTE = 16;
 
 /** The keys of a deletion, which must all be live: `count` consecutive keys from `first` on, or a list in strictly ascending order. */
 export type DeletedKeys = { readonly first: Key; readonly count: number } | readonly Key[];
@@ -94,7 +98,7 @@ export class LazyDeletion implements ManyChanges {
     const skipped = isRange ? rank(tree.root, versions, keys.first) : 0;
     tree.edit((root, edition) => this.#marked(root, edition, { from: 0, to, skipped }, this.#parts));
     changes.pushDeletion(this);
-    keyspace.workBytes += MARKING_COST_KEYS * DELETE_WORK_BYTES;
+    keyspace.workBytes += MARKING_COST_KEYS * DELETE_WORK_BYTES + Math.floor(to / LISTED_KEYS_PER_WORK_BYTE);
   }
 
   /** Number of keys that expand() has yet to visit. */
@@ -104,8 +108,15 @@ export class LazyDeletion implements ManyChanges {
 
   /** Takes back the latest change, which is this deletion. The tree must have returned to a root from before it. */
   undo(): void {
-    for (const tombstone of this.#tombstones) if (tombstone !== NO_VERSION) this.#keyspace.unbury(tombstone as Version);
+    this.#unbury({ from: 0, to: this.#tombstones.length, skipped: 0, node: undefined, parts: this.#parts });
     this.#keyspace.changes.pop();
+  }
+
+  /** Visits only the opened leaves, because no others have tombstones. */
+  #unbury({ from, to, node, parts }: Part): void {
+    if (node !== undefined) return;
+    for (const part of parts) this.#unbury(part);
+    if (parts.length === 0) for (let at = from; at < to; at++) this.#keyspace.unbury(this.#tombstones[at] as Version);
   }
 
   /** Returns a replacement for `source` in which the slice's keys are marked as deleted, and adds its Part to `siblings`. */

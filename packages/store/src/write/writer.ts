@@ -42,7 +42,7 @@ import type { Control } from './control.js';
 import { workOfPut } from './cost.js';
 import type { KeptReads } from './kept-results.js';
 import { grantRefusal, updatedLease } from './key-ttl.js';
-import { type DeletedKeys, LazyDeletion, MARKING_COST_KEYS, stillLive } from './lazy-deletion.js';
+import { type DeletedKeys, FURTHER_DELETION_KEYS_MIN, LazyDeletion, stillLive } from './lazy-deletion.js';
 import { decideLimit } from './limit-check.js';
 import { UndoLog } from './undo-log.js';
 
@@ -458,7 +458,10 @@ export class Writer {
 
   /** The threshold counts the command's earlier changes too, because a transaction may delete thousands of ranges just below it. */
   #isWorthMarking(count: number): boolean {
-    return count >= this.#markedKeysMin || (count >= MARKING_COST_KEYS && this.#changes + count >= this.#markedKeysMin);
+    return (
+      count >= this.#markedKeysMin ||
+      (count >= FURTHER_DELETION_KEYS_MIN && this.#changes + count >= this.#markedKeysMin)
+    );
   }
 
   /** Counts `count` more key-values towards the response's limit. Returns false if the limit is exceeded. */

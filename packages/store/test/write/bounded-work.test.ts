@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, platform, put, sweepAll, txn } from '@quorate/testkit/common/store';
 import { type Command, type Operation, type PutOperation, Store } from '../../src/index.js';
+import { KEY_OVERHEAD_BYTES } from '../../src/keyspace/keyspace.js';
 import { limitReached } from '../../src/write/limit-check.js';
 import { validateOperation } from '../../src/write/txn.js';
 
@@ -141,4 +142,36 @@ test('validation does not sort or copy the writes of nested transactions again f
   const deep = times(100, String).reduce((inner) => txn([], [inner]), txn([], writes));
   assert.equal(validateOperation(deep, 16_384), undefined);
   assert.ok(reads < 40_000, String(reads));
+});
+
+test('a deletion that is taken back counts as more work the more keys it has', () => {
+  const store = filled();
+  const before = store.keyspace.workBytes;
+  // A deletion of all keys opens no leaf, so it writes no tombstone.
+  apply(
+    store,
+    txn(
+      [],
+      [del('\0', '\0'), keep('z')].map((one) => nested(one)),
+    ),
+  );
+  assert.ok(store.keyspace.workBytes - before >= KEYS / 16);
+});
+
+test('small ranges leave nothing on the heap, and lazy deletions count until a compaction', () => {
+  const store = filled();
+  const deleted = (from: number, keys: number): number => {
+    apply(
+      store,
+      txn(
+        [],
+        times(8_000 / keys, (at) => del(name(from + keys * at), name(from + keys * at + keys))),
+      ),
+    );
+    sweepAll(store);
+    return store.keyspace.changes.deletions;
+  };
+  assert.deepEqual([deleted(0, 8), deleted(8_000, 200)], [0, 36]);
+  const { heapBytes, keys, versions } = store.keyspace;
+  assert.ok(heapBytes - keys.count * KEY_OVERHEAD_BYTES - versions.count >= 36 * 1_000);
 });
