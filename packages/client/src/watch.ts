@@ -137,8 +137,6 @@ export class WatchStreams {
   }
 
   #goesOnAfter(error: ClientError): boolean {
-    // A new watch whose only endpoint is a learner fails like any other call, because that member may stay a learner.
-    if (error.etcdName === 'NotSupportedForLearner') return this.#cluster.isKnown || this.#calls.hasSeveralEndpoints;
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
@@ -154,6 +152,7 @@ export class WatchStreams {
       const revision = header?.revision ?? 0;
       this.#calls.highWater.see(header);
       if (created) {
+        this.#calls.hasMetVoter = true;
         if (this.#nextRevision === 0) this.#nextRevision = revision + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;

@@ -12,7 +12,7 @@ import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientError } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
-import { answeringServer, fakeServer, refuse } from './fake-server.js';
+import { answeringServer, fakeServer, refuse, succeed } from './fake-server.js';
 import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
@@ -178,9 +178,26 @@ describe('connections', () => {
     const [watching, renewing, alone] = clients as [Client, Client, Client];
     assert.deepEqual((await watching.watch({ key: 'a' }).batches().next()).value?.events, []);
     assert.equal(await renewing.leases.keepAliveOnce(1n), 5);
-    // Workers, schedules and elections wait for errors of this kind to pass.
-    assert.equal((await failure(alone.kv.get('a'))).kind, 'unavailable');
-    assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'unavailable');
+    assert.equal((await failure(alone.kv.get('a'))).kind, 'invalid');
+    assert.equal((await failure(alone.watch({ key: 'a' }).batches().next())).kind, 'invalid');
+  });
+
+  test('the only endpoint counts as unavailable while it joins again, so that workers wait for it', async (t) => {
+    let isLearner = false;
+    const server = await fakeServer((stream) => {
+      if (isLearner) return refuse(stream, 9, 'etcdserver: rpc not supported for learner');
+      succeed(stream);
+    });
+    const client = new Client({ endpoints: [server.endpoint] });
+    t.after(() => Promise.all([client.close(), server.stop()]));
+    const kindAfter = async (serializable: boolean): Promise<string> => {
+      isLearner = false;
+      await client.kv.get('a', serializable ? { consistency: 'serializable' } : {});
+      isLearner = true;
+      return (await failure(client.kv.get('a'))).kind;
+    };
+    // A learner serves the first of these reads too.
+    assert.deepEqual([await kindAfter(true), await kindAfter(false)], ['invalid', 'unavailable']);
   });
 
   test('a value does not keep the response that contained it in memory', async () => {

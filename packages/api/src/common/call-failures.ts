@@ -23,6 +23,8 @@ export interface CallFailure {
   readonly cause?: unknown;
   /** Whether the store has recorded this error under the write's ticket, so that no attempt at the write is applied. */
   readonly isFinal?: boolean;
+  /** Whether the client has other endpoints, or a voter has served it before. A learner is then most likely a member that is still joining. */
+  readonly expectsVoter?: boolean;
 }
 
 /** Status codes that guarantee the server did not apply the request. */

@@ -11,7 +11,7 @@ import {
   parseJson,
   SERVICES,
 } from '@quorate/proto';
-import { isRead } from '../calls/reads.js';
+import { isRead, needsVoter } from '../calls/reads.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
 
 export interface HttpOptions {
@@ -52,6 +52,7 @@ export class HttpCalls {
   readonly #closing = new AbortController();
   #token: Promise<string> | undefined;
   #isLoggingIn = false;
+  #hasMetVoter = false;
   /** Index of the endpoint that the next call tries first. */
   #present = 0;
 
@@ -80,6 +81,7 @@ export class HttpCalls {
       return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', () =>
         this.#send(exchange, async (response) => {
           const [line = ''] = (await overNetwork(response.text(), isQuestion, response.url)).split('\n');
+          this.#hasMetVoter ||= needsVoter(method, request);
           return read(method.response, line, response.url);
         }),
       );
@@ -105,6 +107,7 @@ export class HttpCalls {
     const limits = { deadlineMs: this.callTimeoutMs, signal };
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
+      this.#hasMetVoter = true;
       const decoder = new TextDecoder();
       let rest = '';
       const reader = response.body?.getReader();
@@ -176,7 +179,8 @@ export class HttpCalls {
     const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
     const failure = failureOf(answer) ??
       oversizeOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
-    throw clientError({ ...failure, stage: 'answered' }, isQuestion, endpoint);
+    const expectsVoter = this.#hasMetVoter || this.#options.endpoints.length > 1;
+    throw clientError({ ...failure, stage: 'answered', expectsVoter }, isQuestion, endpoint);
   }
 
   #authenticated(): Promise<string | undefined> {

@@ -31,7 +31,7 @@ import type { LeaseClock } from '../transport/session.js';
 import { Admission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
 import { type PendingCall, PendingCalls } from './pending.js';
-import { isRead } from './reads.js';
+import { isRead, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, Tokens } from './tokens.js';
 import { tracedError } from './traced-error.js';
@@ -56,11 +56,12 @@ interface StreamOptions extends CallOptions {
 }
 
 export class Calls {
-  readonly hasSeveralEndpoints: boolean;
   readonly settings: Settings;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
+  hasMetVoter = false;
   readonly #endpoints: Endpoints;
+  readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: Tokens;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
@@ -72,7 +73,7 @@ export class Calls {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
     this.#admission = new Admission(settings.callsMax);
-    this.hasSeveralEndpoints = origins.length > 1;
+    this.#hasSeveralEndpoints = origins.length > 1;
     this.#tokens = new Tokens(
       auth === undefined
         ? undefined
@@ -134,6 +135,7 @@ export class Calls {
             ? (this.#notBehind(sent as Promise<RangeResponse>, connection, head, range) as Promise<Response>)
             : sent);
           if (isAnywhere) this.highWater.see((response as { readonly header?: ResponseHeader }).header);
+          this.hasMetVoter ||= needsVoter(method, request);
           write?.succeeded();
           return response;
         } catch (error) {
@@ -166,7 +168,8 @@ export class Calls {
           if (!maySend(call, connection)) continue;
           if (options.deadlineMs === undefined) call.deadlineMs = Infinity;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call };
-          return this.#openStream(connection, method, { ...head, onSilence: options.onSilence, isLasting: true }, call);
+          const request = { ...head, onSilence: options.onSilence, isLasting: true };
+          return this.#openStream(connection, method, request, call, this.#expectsVoter(options));
         } catch (error) {
           await this.#prepareRetry(call, options, error, this.#factsOf(options, true));
         }
@@ -211,8 +214,12 @@ export class Calls {
     isRepeatable: boolean,
     write?: NumberedWrite,
   ): CallFacts {
-    const hasOtherEndpoints = this.hasSeveralEndpoints && endpoint === undefined;
+    const hasOtherEndpoints = this.#hasSeveralEndpoints && endpoint === undefined;
     return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
+  }
+
+  #expectsVoter({ endpoint }: Pick<CallOptions, 'endpoint'>): boolean {
+    return endpoint === undefined && (this.#hasSeveralEndpoints || this.hasMetVoter);
   }
 
   /** Returns the response to a serializable read. If its member lacks what the client has seen elsewhere, reads again, linearizably. */
@@ -240,7 +247,8 @@ export class Calls {
   /** Resolves when the call may make its next attempt. Throws the call's error if there must be none. */
   #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
-    const { failure, connection } = error;
+    const { connection } = error;
+    const failure = { ...error.failure, expectsVoter: this.#expectsVoter(options) };
     const own = tracedError(failure, facts.isRepeatable, connection?.origin);
     const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(own);
     if (isRenewed) call.tokenRenewals += 1;
@@ -311,11 +319,13 @@ export class Calls {
     method: Method<Request, Response>,
     head: CallRequest,
     call: PendingCall,
+    expectsVoter: boolean,
   ): ClientStream<Request, Response> {
     return new ClientStream(connection, head, {
       request: method.request,
       response: method.response,
       isRead: isRead(method, {}),
+      expectsVoter,
       onClose: (failure) => {
         this.#endStream(call);
         if (failure === undefined) return;

@@ -1,5 +1,5 @@
 /** Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it is a read. */
-import type { AlarmRequest, AnyMethod, MessageInit, TxnRequest } from '@quorate/proto';
+import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 
 const READS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
@@ -33,6 +33,12 @@ export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boole
     return ((request as MessageInit<AlarmRequest>).action ?? 'GET') === 'GET';
   }
   return READS.has(method.path);
+}
+
+/** Whether a learner refuses the request. */
+export function needsVoter({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
+  if (path === '/etcdserverpb.KV/Range') return (request as MessageInit<RangeRequest>).serializable !== true;
+  return path !== '/etcdserverpb.Maintenance/Status';
 }
 
 function isReadOnly({ success, failure }: MessageInit<TxnRequest>, depth: number): boolean {

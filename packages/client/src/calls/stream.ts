@@ -16,6 +16,8 @@ export interface StreamOwner<Request, Response> {
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
   readonly isRead: boolean;
+  /** See CallFailure.expectsVoter. */
+  readonly expectsVoter: boolean;
   /** Called once, when the stream has ended. */
   readonly onClose: (failure: CallFailure | undefined) => void;
 }
@@ -97,7 +99,8 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
     if (failure === undefined) return { done: true, value: undefined };
     // Throw the error only once. Later reads report the end of the stream.
     this.#failure = undefined;
-    throw tracedError(failure, this.#owner.isRead, this.endpoint);
+    const { isRead, expectsVoter } = this.#owner;
+    throw tracedError({ ...failure, expectsVoter }, isRead, this.endpoint);
   }
 
   return(): Promise<IteratorResult<Response, undefined>> {

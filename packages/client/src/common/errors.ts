@@ -40,6 +40,11 @@ export class ClientError extends StoreError {
   }
 }
 
+/** The refusal of a new or replaced member that has yet to catch up. A program that knows only a learner gets the plain error, and does not wait. */
+class JoiningError extends ClientError {
+  override readonly code: AnyErrorCode = 'unavailable';
+}
+
 /** Maps etcd error names to StoreError codes, so that remote and embedded stores report the same codes. */
 const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
   EmptyKey: 'key-empty',
@@ -50,8 +55,6 @@ const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
   NoSpace: 'no-space',
   TooManyRequests: 'busy',
   NoLeader: 'no-leader',
-  // Every new or replaced member is a learner until it has caught up.
-  NotSupportedForLearner: 'unavailable',
   Stopped: 'stopped',
   Timeout: 'timeout',
   AuthFailed: 'denied',
@@ -96,14 +99,17 @@ const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
  */
 export function clientError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {
   const { grpcCode, message, cause } = failure;
-  return new ClientError(grpcCode, outcomeOf(failure, isRead), message, { endpoint, cause });
+  const isJoining = failure.expectsVoter === true && etcdErrorNameOf(message) === 'NotSupportedForLearner';
+  return new (isJoining ? JoiningError : ClientError)(grpcCode, outcomeOf(failure, isRead), message, {
+    endpoint,
+    cause,
+  });
 }
 
 /** Returns whether the error is transient, so that a retry may succeed, perhaps at another member. */
-export function isPassing({ grpcCode, etcdName }: ClientError): boolean {
-  return (
-    grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL || etcdName === 'NotSupportedForLearner'
-  );
+export function isPassing(error: ClientError): boolean {
+  const { grpcCode } = error;
+  return grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
