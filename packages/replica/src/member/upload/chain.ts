@@ -17,7 +17,11 @@ type Full = Pick<FullRecord, 'index' | 'writer'>;
 /** Returns the file at which a restore of the latest moment ends. Retention may delete a log file that a full has caught up with. */
 export function lastLink(timeline: string, end: LogEnd, full: Full | undefined): Link | undefined {
   if (end.file !== undefined && end.index > (full?.index ?? 0)) return { name: end.file.name, index: end.index };
-  return full && { name: doneName({ timeline, writer: full.writer, index: full.index }), index: full.index };
+  return full && doneOf(timeline, full);
+}
+
+export function doneOf(timeline: string, { writer, index }: Full): Link {
+  return { name: doneName({ timeline, writer, index }), index };
 }
 
 export function firstPart(timeline: string, { writer, index }: Full): Link {

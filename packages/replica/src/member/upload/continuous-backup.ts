@@ -216,7 +216,7 @@ export class ContinuousBackup {
   }
 
   #look(): void {
-    const { replica, backlog, start } = this.#context;
+    const { replica, backlog } = this.#context;
     if (this.#isOver || replica.hasHalted) return this.stop();
     backlog.look();
     this.#followTimeline();
@@ -228,9 +228,6 @@ export class ContinuousBackup {
       if (isDeposed && uploader.isFinished && uploader.isComplete) this.#resign();
     }
     const progress = this.#progress;
-    // The older files are back. Once retention has deleted them, they would seem to be missing again.
-    if (progress.state === 'ok' && (progress.earliestMs ?? Infinity) < (start.missedMs ?? 0))
-      start.missedMs = undefined;
     // Without a timeline the backup begins with a full, and needs no earlier entry.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;

@@ -14,8 +14,10 @@ import {
   listFulls,
   missedWrites,
   notedDamage,
+  planRetention,
   type Reading,
   type Recent,
+  type RetentionPlan,
   type Run,
   readCatalog,
   readTimelines,
@@ -78,6 +80,16 @@ export async function surveyOwn(archive: Archive, recent: Required<Recent>, sign
   return { timeline, full: reading?.full, reach, damage: problem?.kind === 'damaged' ? problem.message : undefined };
 }
 
+/** Returns what retention would delete now. `writer` is the leader's own. */
+export function retentionOf(
+  { calendar, keeps, limits }: MemberContext,
+  { fulls, notes }: Timeline,
+  writer: string,
+): RetentionPlan {
+  const [keepMs, stepMsMax] = [keeps.longestMs(notes.ends), limits.fullMs + limits.surveyMs];
+  return planRetention(fulls, { nowMs: calendar.dateMs(), keepMs, stepMsMax, writer });
+}
+
 /** Estimates the stored bytes of the entries after `index`. */
 export function bytesAfter(runs: readonly Run[], index: number): number {
   const share = ({ first, last }: Run): number => Math.max(0, last - Math.max(first - 1, index)) / (last - first + 1);
@@ -135,7 +147,7 @@ export function otherPlace({ start, replica, ids }: MemberContext, earliestMs: n
   if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
     return `the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart ${name} if the URL is new`;
   if (wasShort !== true) return undefined;
-  return `the backup lacked files that were uploaded before, so the leader may write to an older copy: check the mount or S3 endpoint of ${name}, and restart that member`;
+  return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
 }
 
 /** Sentences about the other timelines of the prefix. */

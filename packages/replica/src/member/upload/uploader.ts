@@ -27,9 +27,7 @@ import {
   noteClock,
   notedDamage,
   noteUnchosen,
-  planRetention,
   proveRetention,
-  type RetentionPlan,
   type Timeline,
   type TimelineRecord,
   type Upload,
@@ -37,7 +35,7 @@ import {
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 import { Attempts, reasonOf } from './attempts.js';
-import { firstPart, isStored, type Link, lastLink } from './chain.js';
+import { doneOf, firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
 import { Doubts } from './doubts.js';
 import { EndNotes } from './end-notes.js';
@@ -54,6 +52,7 @@ import {
   orFault,
   otherKey,
   otherPlace,
+  retentionOf,
   surveyFamily,
   surveyOwn,
 } from './survey.js';
@@ -114,8 +113,8 @@ export class Uploader {
   #hasLostLink = false;
   /** The date at which the last listing began. */
   #listedMs: number | undefined;
-  /** Reading of the clock when a file was last looked for. */
-  #linkedMs = Number.NEGATIVE_INFINITY;
+  /** Reading of the clock when both ends of the chain were last looked for. */
+  #linkedMs: number;
   #dates: Dates;
   #refusal: string | undefined;
   #fault: string | undefined;
@@ -167,6 +166,7 @@ export class Uploader {
     this.#doubts = new Doubts(this.#context);
     this.#termIndex = member.replica.state.appliedIndex;
     this.#fullMs = member.clock.nowMs();
+    this.#linkedMs = this.#fullMs;
     this.#writers = [archive.newId()];
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0 } = known ?? {};
     this.#dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
@@ -194,7 +194,7 @@ export class Uploader {
       this.#start('log', () => this.#uploadLog(log));
     }
     if (this.#base === 'present' && this.#context.clock.nowMs() - this.#linkedMs >= this.#context.limits.renewalsMs)
-      this.#start('chain', () => this.#confirm(this.#lastLink));
+      this.#start('chain', () => this.#confirmEnds(record));
     if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
     if (this.#isNoteDue)
       this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
@@ -429,10 +429,17 @@ export class Uploader {
     return lastLink(this.#record.id, this.#log.end, this.#base === 'missing' ? undefined : this.#newestFull);
   }
 
+  /** A recursive deletion lists first, so in a busy cluster it spares the last file and takes the full. */
+  async #confirmEnds({ id }: TimelineRecord): Promise<void> {
+    this.#linkedMs = this.#context.clock.nowMs();
+    const [last, first] = [this.#lastLink, this.#newestFull && doneOf(id, this.#newestFull)];
+    await this.#confirm(last);
+    if (first?.name !== last?.name) await this.#confirm(first);
+  }
+
   /** Begins anew with a full if the file is gone, unless a later full has made it needless. */
   async #confirm(link: Link | undefined): Promise<void> {
     const log = this.#log;
-    this.#linkedMs = this.#context.clock.nowMs();
     if (link === undefined || log === undefined || (await isStored(this.#context, link))) return;
     if (this.#log !== log || (this.#newestFull?.index ?? 0) > link.index) return;
     this.#timeMsMin = log.end.timeMs;
@@ -523,7 +530,7 @@ export class Uploader {
   // ---- survey ----------------------------------------------------------------------------------------------------
 
   async #survey(record: TimelineRecord): Promise<void> {
-    const { archive, attempts, calendar, clock, limits } = this.#context;
+    const { archive, attempts, calendar, clock, limits, start } = this.#context;
     // The place may have changed since the last upload.
     await this.#confirm(this.#lastLink);
     this.#placeVersion = 0;
@@ -531,7 +538,9 @@ export class Uploader {
     this.#surveyDueMs = clock.nowMs() + Math.min(limits.surveyMs, Math.max(limits.keepMs, BACKUP_KEEP_MS.min));
     this.#warnings.set('clock', futureDates(this.#log?.end.timeMs ?? 0, calendar.dateMs()));
     const timeline = await this.#checkBase(record);
-    this.#warnings.set('place', otherPlace(this.#context, timeline.earliest?.timeMs));
+    // Older files end the warning for good, because retention deletes them some day. Only the member's own listing shows its place.
+    if ((timeline.earliest?.timeMs ?? Infinity) < (start.missedMs ?? 0)) start.missedMs = undefined;
+    this.#warnings.set('place', otherPlace(this.#context, undefined));
     this.#warnings.set('dispute', disputeWarning(timeline.fulls.filter(isDisputed), OWN_DATA));
     this.#warnings.set('damage', notedDamage(timeline).at(-1)?.message);
     this.#warnings.set('key', otherKey(timeline.fulls));
@@ -541,7 +550,7 @@ export class Uploader {
     const ownMs = this.#base === 'present' ? this.#newestFull?.timeMs : undefined;
     this.#dates = {
       ...this.#dates,
-      earliestMs: this.#retentionOf(timeline).earliest?.timeMs ?? ownMs,
+      earliestMs: retentionOf(this.#context, timeline, this.#writers[0]).earliest?.timeMs ?? ownMs,
       verifiedMs: isInFuture(verifiedMs ?? 0, calendar.dateMs()) ? undefined : verifiedMs,
     };
     if (this.#record !== record) return;
@@ -615,16 +624,10 @@ export class Uploader {
     return timeline;
   }
 
-  #retentionOf({ fulls, notes }: Timeline): RetentionPlan {
-    const { calendar, keeps, limits } = this.#context;
-    const [keepMs, stepMsMax] = [keeps.longestMs(notes.ends), limits.fullMs + limits.surveyMs];
-    return planRetention(fulls, { nowMs: calendar.dateMs(), keepMs, stepMsMax, writer: this.#writers[0] });
-  }
-
   async #prune(record: TimelineRecord, timeline: Timeline): Promise<void> {
     const { id } = timeline;
     const { archive, attempts, limits } = this.#context;
-    const plan = this.#retentionOf(timeline);
+    const plan = retentionOf(this.#context, timeline, this.#writers[0]);
     if (plan.fulls.some(isFinished)) this.#dates = { ...this.#dates, earliestMs: plan.earliest?.timeMs };
     try {
       // A bucket that locks its files would otherwise cost a download each hour.

@@ -1,7 +1,7 @@
 /** Tests what a cluster does about files that are lost or damaged, and about the rehearsals that find them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Archive, BucketError, noteBad } from '@quorate/archive';
+import { Archive, BucketError, MemoryBucket, noteBad } from '@quorate/archive';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
@@ -26,6 +26,16 @@ test('an emptied bucket is noticed at the next upload, and by an idle leader wit
   await backed.assertRestores();
   await backed.until(() => (backed.status().earliestMs ?? 0) >= earliestMs + 12_000, 1_000);
   assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
+});
+
+test('a busy leader notices within a minute that all but its last files are gone', async () => {
+  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  const listed = backed.names('');
+  await backed.write(3, 1_500);
+  for (const name of listed) backed.bucket.files.delete(name);
+  await backed.write(6, 1_500);
+  await backed.uploaded();
+  await backed.assertRestores();
 });
 
 test('a full does not count if the bucket was emptied during its upload', async () => {
@@ -156,4 +166,19 @@ test('a rehearsal that stops at an older full still tells the leader of damage i
   await assert.rejects(verify(backed.archive), { kind: 'damaged' });
   await backed.run(4_000);
   await backed.assertRestores();
+});
+
+test('a member at the wrong place warns again after another has led at the right one', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const [right, wrong] = [backed.leader, backed.cluster.followers[0]];
+  assert.ok(wrong !== undefined);
+  backed.configure(wrong, { bucket: new MemoryBucket() });
+  const lead = async (member: typeof right): Promise<void> => {
+    await backed.write(2, 1_500);
+    backed.leader.replica?.administer({ kind: 'transfer', target: member.id }, () => {});
+    await backed.until(() => backed.cluster.leader === member && backed.status().state === 'ok');
+  };
+  for (const member of [wrong, right, wrong]) await lead(member);
+  await backed.write(2, 1_500);
+  assert.match(backed.status().warning ?? '', /began it anew/);
 });
