@@ -29,7 +29,7 @@ import {
   type RangeOperation,
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
-import { COSTLY_CHARS, LeaseVerdicts } from './lease-verdicts.js';
+import { COSTLY_CHARS, LeaseVerdicts, type Permitted } from './lease-verdicts.js';
 import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -47,9 +47,9 @@ export type OtherDemand =
 
 export type Demand = Command['operation'] | RangeOperation | OtherDemand;
 
-interface Ranges {
-  readonly read: KeyRanges;
-  readonly write: KeyRanges;
+interface Ranges<Set = Permitted> {
+  readonly read: Set;
+  readonly write: Set;
 }
 
 /** The kinds of request that require the `root` role, regardless of the user's key permissions. */
@@ -74,6 +74,7 @@ export class Judge {
   readonly #clusterVersion: () => number;
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
+  readonly #rangesByRole = new Map<string, Ranges<KeyRanges>>();
   readonly #verdicts = new LeaseVerdicts(() => this.#leases.lazyDeletions?.() ?? 0);
   /** The verdict that the current check assumes for a lease once it has used up `#charsLeft`. */
   #assumption: 'allowed' | 'denied' | undefined;
@@ -120,9 +121,11 @@ export class Judge {
     const user = author && this.#state.users.get(author.user);
     if (user === undefined || this.refusalOf(author, { kind: 'user' }) !== undefined) return readable;
     if (user.roles.includes(ROOT)) return undefined;
-    const { read } = this.#rangesOf(user);
-    readable.addAll(read);
-    if (this.#knowsRecipes) for (const mirror of mirrorsAt(this.#clusterVersion())) readable.addBelow(mirror, read);
+    const mirrors = this.#knowsRecipes ? mirrorsAt(this.#clusterVersion()) : [];
+    for (const read of this.#rangesOf(user).read) {
+      readable.addAll(read);
+      for (const mirror of mirrors) readable.addBelow(mirror, read);
+    }
     return readable;
   }
 
@@ -198,12 +201,14 @@ export class Judge {
     }
   }
 
-  #covers(ranges: KeyRanges, range: KeyRange): boolean {
-    if (ranges.covers(range)) return true;
-    return this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => ranges.covers(owner));
+  #covers(ranges: Permitted, range: KeyRange): boolean {
+    if (KeyRanges.cover(ranges, range)) return true;
+    return (
+      this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => KeyRanges.cover(ranges, owner))
+    );
   }
 
-  #mayAttachOnce(write: KeyRanges, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
+  #mayAttachOnce(write: Permitted, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {
     if (checked === undefined) return this.#mayAttach(write, key, lease);
     const attachment = `${hasOnlyMarkers(key) ? 'marker' : 'key'} ${lease}`;
     if (!checked.has(attachment) && !this.#mayAttach(write, key, lease)) return false;
@@ -216,7 +221,7 @@ export class Judge {
    * takes nothing from its holder, and checking all its markers for each write would take quadratic time. Any other foreign key would keep
    * the holder from using the lease.
    */
-  #mayAttach(write: KeyRanges, key: KeyRange, lease: LeaseId): boolean {
+  #mayAttach(write: Permitted, key: KeyRange, lease: LeaseId): boolean {
     if (!this.#knowsRecipes) return this.#coversLease(write, lease);
     if (hasOnlyMarkers(key)) return this.#holdsForLease(lease, hasOnlyMarkers) || this.#coversLease(write, lease);
     return !this.#isForMarkers(lease) && this.#coversLease(write, lease);
@@ -235,7 +240,7 @@ export class Judge {
     return this.#clusterVersion() >= RECIPE_KEYS_VERSION;
   }
 
-  #coversLease(ranges: KeyRanges, lease: LeaseId): boolean {
+  #coversLease(ranges: Permitted, lease: LeaseId): boolean {
     const [edition, clusterVersion] = [this.#leases.editionOf?.(lease), this.#clusterVersion()];
     const known = edition && this.#verdicts.get(edition, clusterVersion, ranges);
     if (known !== undefined) return known;
@@ -265,12 +270,22 @@ export class Judge {
   #rangesOf(user: User): Ranges {
     const known = this.#ranges.get(user.name);
     if (known !== undefined) return known;
-    const permissions = this.#permissionsOf(user).filter((permission) => clusterPermissionOf(permission) === undefined);
+    const roles = user.roles.map((role) => this.#rangesOfRole(role));
+    const ranges = { read: roles.map(({ read }) => read), write: roles.map(({ write }) => write) };
+    this.#ranges.set(user.name, ranges);
+    return ranges;
+  }
+
+  #rangesOfRole(role: string): Ranges<KeyRanges> {
+    const known = this.#rangesByRole.get(role);
+    if (known !== undefined) return known;
+    const all = this.#state.roles.get(role)?.permissions ?? [];
+    const permissions = all.filter((permission) => clusterPermissionOf(permission) === undefined);
     const ranges = {
       read: new KeyRanges(permissions.filter(({ type }) => type !== 'write')),
       write: new KeyRanges(permissions.filter(({ type }) => type !== 'read')),
     };
-    this.#ranges.set(user.name, ranges);
+    this.#rangesByRole.set(role, ranges);
     return ranges;
   }
 }

@@ -10,11 +10,14 @@ export const COSTLY_CHARS = 4_096;
 /** Characters of a lease's keys that pay for one verdict, so that the verdicts of many users stay small beside those keys. */
 const CHARS_PER_VERDICT = 256;
 
+/** The ranges of each of a user's roles. A merged set would copy a large role for every user who has it. */
+export type Permitted = readonly KeyRanges[];
+
 interface Verdicts {
   readonly changes: number;
   readonly clusterVersion: number;
   /** True, or for a denial the number of lazy deletions before it. A later one can lift the denial without changing the edition. */
-  readonly byRanges: Map<KeyRanges, true | number>;
+  readonly byRanges: Map<Permitted, true | number>;
 }
 
 export class LeaseVerdicts {
@@ -30,15 +33,15 @@ export class LeaseVerdicts {
     return known?.changes === edition.changes && known.clusterVersion === clusterVersion ? known : undefined;
   }
 
-  get(edition: LeaseEdition, clusterVersion: number, ranges: KeyRanges): boolean | undefined {
+  get(edition: LeaseEdition, clusterVersion: number, ranges: Permitted): boolean | undefined {
     const known = this.#valid(edition, clusterVersion)?.byRanges.get(ranges);
     if (known === true) return true;
     return known === this.#lazyDeletions() ? false : undefined;
   }
 
-  note(edition: LeaseEdition, clusterVersion: number, ranges: KeyRanges, isCovered: boolean, chars: number): void {
+  note(edition: LeaseEdition, clusterVersion: number, ranges: Permitted, isCovered: boolean, chars: number): void {
     if (chars < COSTLY_CHARS) return;
-    const byRanges = this.#valid(edition, clusterVersion)?.byRanges ?? new Map<KeyRanges, true | number>();
+    const byRanges = this.#valid(edition, clusterVersion)?.byRanges ?? new Map<Permitted, true | number>();
     if (byRanges.size >= chars / CHARS_PER_VERDICT && !byRanges.has(ranges)) return;
     byRanges.set(ranges, isCovered || this.#lazyDeletions());
     this.#byLease.set(edition, { changes: edition.changes, clusterVersion, byRanges });

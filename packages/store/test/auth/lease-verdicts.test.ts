@@ -1,9 +1,10 @@
-/** The cost of permission checks on large leases, and the verdicts that spare them. */
+/** The cost of permission checks on large roles and leases, and the verdicts that spare them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
 import { Judge } from '../../src/auth/judge.js';
 import { type AuthState, type Demand, NO_AUTH, Store } from '../../src/index.js';
+import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 
 const MARKERS = 3_000;
 const RENEW: Demand = { kind: 'lease-renew', lease: 7n, timeMs: 0 };
@@ -57,4 +58,26 @@ test('a denial is kept while a deletion is pending, and the next deletion can li
   assert.equal(check(RENEW), 'permission-denied after none');
   deleteLazily('y', 'zz');
   assert.equal(check(RENEW), 'allowed after all');
+});
+
+const roleOf = (name: string, key: string, rangeEnd: string) =>
+  [name, { name, permissions: [{ type: 'read', key, rangeEnd }] }] as const;
+
+test('users share the ranges of a role, whatever other roles they have', (t) => {
+  const names = ['anna', 'ben', 'cleo'];
+  const state: AuthState = {
+    ...STATE,
+    users: new Map(
+      names.map((name) => [name, { name, passwordHash: '', passwordRevision: 1, roles: [name, 'shared'] }]),
+    ),
+    roles: new Map([roleOf('shared', 'a', 'b'), ...names.map((name) => roleOf(name, 'b', `b${name}`))]),
+  };
+  const judge = new Judge(state, new Store(platform).keyspace.judgedLeases, () => 7);
+  const { mock } = t.mock.method(KeyRanges.prototype, 'add');
+  const demand = { kind: 'watch', key: 'a', rangeEnd: 'bben' } as const;
+  assert.deepEqual(
+    names.map((user) => judge.refusalOf({ user, revision: state.revision }, demand)),
+    ['permission-denied', undefined, undefined],
+  );
+  assert.equal(mock.callCount(), state.roles.size);
 });

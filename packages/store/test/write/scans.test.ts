@@ -104,7 +104,7 @@ test("a marker's name is parsed only as far as its first denied range", () => {
 });
 
 test('a costly verdict on a lease is kept until its keys or the cluster version change', () => {
-  const [verdicts, keys, ranges] = [new LeaseVerdicts(() => 0), new SortedKeys(), new KeyRanges()];
+  const [verdicts, keys, ranges] = [new LeaseVerdicts(() => 0), new SortedKeys(), [new KeyRanges()]];
   verdicts.note(keys, 4, ranges, false, 100);
   assert.equal(verdicts.get(keys, 4, ranges), undefined);
   for (const change of [() => keys.add('a'), () => keys.delete('a'), () => keys.clear()]) {
