@@ -12,7 +12,7 @@
 
 import { assert } from '@quorate/common/assert';
 import { EVERY_KEY_FROM } from '../keyspace/cursor.js';
-import { intervalOf, KeyRanges, keyRangeOf } from '../keyspace/key-ranges.js';
+import { intervalOf, KeyRanges, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { EventSelection, filterOf } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
@@ -114,6 +114,14 @@ export interface Match {
   readonly selection: EventSelection;
 }
 
+/** The end of a single key is a copy of it, which nobody is charged for. A longer key is therefore widened to a prefix of this length. */
+const COPIED_CHARS_MAX = 256;
+
+function withoutLongKey(range: KeyRange): KeyRange {
+  const isLong = range.rangeEnd === undefined && range.key.length > COPIED_CHARS_MAX;
+  return isLong ? keyRangeOf(prefixInterval(range.key.slice(0, COPIED_CHARS_MAX))) : range;
+}
+
 export class WatcherSet {
   /** The first revision that has not been delivered to all watchers in the set. */
   position: number;
@@ -141,9 +149,9 @@ export class WatcherSet {
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. */
+  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. They may have more keys around a long one. */
   within(range: KeyRange): readonly KeyRange[] {
-    this.#watched ??= new KeyRanges([...this.#groups.all()]);
+    this.#watched ??= new KeyRanges(Array.from(this.#groups.all(), withoutLongKey));
     return this.#watched.within(intervalOf(range)).map(keyRangeOf);
   }
 

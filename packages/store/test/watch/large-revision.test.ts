@@ -6,6 +6,8 @@ import { type MemberStore, openStandalone } from '@quorate/replica';
 import { testStore } from '@quorate/replica/test-store';
 import { del, load, put, serialise, sweepAll } from '@quorate/testkit/common/store';
 import { ConvertedEvents, type WatchEvent, type WatchLimits } from '../../src/index.js';
+import { KeyRanges } from '../../src/keyspace/key-ranges.js';
+import { IntervalTree } from '../../src/watch/interval-tree.js';
 import { HASHED_CHARS_MAX } from '../../src/watch/range-index.js';
 import { Bench, Recorder, watchOf } from './support.js';
 
@@ -312,5 +314,22 @@ test('keys that are too long for a hash table are watched like others', () => {
   assert.deepEqual(
     sinks.map(({ revisions }) => revisions),
     [[2], [3, 5]],
+  );
+});
+
+test('a watch of a long key keeps no copy of it, and sees only that key in a large deletion', (t) => {
+  const bench = filled(0n, { changesPerReadMax: 1_000, eventsAtOnceMax: 1_000 });
+  const [key, neighbour] = ['1', '2'].map((last) => `k${'x'.repeat(HASHED_CHARS_MAX)}${last}`) as [string, string];
+  for (const one of [key, neighbour]) bench.apply(put(one, 'v'));
+  const inserts = t.mock.method(IntervalTree.prototype, 'insert').mock;
+  const adds = t.mock.method(KeyRanges.prototype, 'add').mock;
+  const sink = new Recorder();
+  bench.watch(watchOf(key, undefined), sink);
+  bench.apply(del('k', 'l'));
+  assert.deepEqual(sink.revisions, [bench.store.revision]);
+  assert.equal(inserts.callCount(), 0);
+  assert.deepEqual(
+    adds.calls.map((call) => call.arguments[0].key.length),
+    [256],
   );
 });

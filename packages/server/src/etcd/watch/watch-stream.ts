@@ -106,8 +106,7 @@ export class WatchStream implements WatchOwner {
     const startRevision = safeInteger(request.startRevision);
     const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
-    // The hub's indexes each derive an end from a single key, which copies it.
-    const id = refusal ?? this.#admit(watchId, key.length + (rangeEnd?.length ?? 2 * key.length));
+    const id = refusal ?? this.#admit(watchId, key.length + (rangeEnd?.length ?? 0));
     if (typeof id === 'string') {
       this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: id });
       return;
