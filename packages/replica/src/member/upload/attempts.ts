@@ -152,3 +152,63 @@ export class Attempts {
     }
   }
 }
+
+type Task =
+  | 'takeover'
+  | 'place'
+  | 'log'
+  | 'chain'
+  | 'full'
+  | 'survey'
+  | 'prune'
+  | 'note'
+  | 'choice'
+  | 'clock'
+  | 'doubt';
+
+interface TaskContext {
+  readonly counts: { errors: number };
+  readonly limits: UploadLimits;
+  changed(): void;
+}
+
+/** Runs the tasks of a leadership side by side, at most one of each kind. */
+export class Tasks {
+  /** The error of a task that is pausing before it may start again. */
+  fault: string | undefined;
+  readonly #attempts: Attempts;
+  readonly #context: TaskContext;
+  readonly #running = new Set<Task>();
+
+  constructor(attempts: Attempts, context: TaskContext) {
+    this.#attempts = attempts;
+    this.#context = context;
+  }
+
+  isRunning(task: Task): boolean {
+    return this.#running.has(task);
+  }
+
+  start(task: Task, work: () => Promise<void>): void {
+    if (this.#running.has(task) || this.#attempts.hasEnded) return;
+    this.#running.add(task);
+    void this.#run(task, work);
+  }
+
+  /** Requests are repeated inside `work`, so an error here is a bug or the end of the leadership. Neither may stop the member. */
+  async #run(task: Task, work: () => Promise<void>): Promise<void> {
+    const { counts, limits } = this.#context;
+    try {
+      await work();
+    } catch (error) {
+      if (this.#attempts.hasEnded) return;
+      counts.errors += 1;
+      this.fault = reasonOf(error);
+      this.#context.changed();
+      await this.#attempts.sleep(limits.retryMsMax).catch(() => {});
+      this.fault = undefined;
+    }
+    this.#running.delete(task);
+    this.#context.changed();
+  }
+}

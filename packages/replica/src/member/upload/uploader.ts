@@ -34,7 +34,7 @@ import {
 } from '@quorate/archive';
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
-import { Attempts, reasonOf } from './attempts.js';
+import { Attempts, reasonOf, Tasks } from './attempts.js';
 import { doneOf, firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
 import { Doubts } from './doubts.js';
@@ -58,18 +58,6 @@ import {
 } from './survey.js';
 import { claimTimeline, disownChildren, findContinuation, gapAfter, proposeTimeline } from './takeover.js';
 
-type Task =
-  | 'takeover'
-  | 'place'
-  | 'log'
-  | 'chain'
-  | 'full'
-  | 'survey'
-  | 'prune'
-  | 'note'
-  | 'choice'
-  | 'clock'
-  | 'doubt';
 type Dates = Pick<Progress, 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs'>;
 
 const OWN_DATA = "the cluster's data";
@@ -81,7 +69,7 @@ export class Uploader {
   readonly #termIndex: number;
   /** The ids under which this leadership has written. The first is the usual one. */
   readonly #writers: [string, ...string[]];
-  readonly #running = new Set<Task>();
+  readonly #tasks: Tasks;
   #record: TimelineRecord | undefined;
   /** Undefined while the log waits for a full to begin. */
   #log: LogUpload | undefined;
@@ -115,9 +103,10 @@ export class Uploader {
   #listedMs: number | undefined;
   /** Reading of the clock when both ends of the chain were last looked for. */
   #linkedMs: number;
+  /** Reading of the clock at the last gap. */
+  #gapMs = Number.NEGATIVE_INFINITY;
   #dates: Dates;
   #refusal: string | undefined;
-  #fault: string | undefined;
   readonly #warnings = new Warnings();
   /** The timeline in which another writer has been found. */
   #forked: TimelineRecord | undefined;
@@ -163,6 +152,7 @@ export class Uploader {
     };
     // A note is not worth a second attempt, which would hold up a member that stops.
     this.#notes = new EndNotes({ ...this.#context, archive });
+    this.#tasks = new Tasks(attempts, member);
     this.#doubts = new Doubts(this.#context);
     this.#termIndex = member.replica.state.appliedIndex;
     this.#fullMs = member.clock.nowMs();
@@ -181,31 +171,33 @@ export class Uploader {
     this.#doubts.look();
     const record = this.#record;
     if (record === undefined) {
-      this.#start('takeover', () => this.#takeOver());
+      this.#tasks.start('takeover', () => this.#takeOver());
       return;
     }
     if (this.#placeVersion < this.#context.replica.state.store.clusterVersion)
-      this.#start('place', () => this.#claimPlace());
-    if (this.#followersNotes.isDue(this.#foundIndex)) this.#start('place', () => this.#checkFollowersNotes());
-    if (this.#isFullDue) this.#start('full', () => this.#uploadFull(record));
-    if (this.#doubts.isDue) this.#start('doubt', () => this.#noteDoubts(record));
+      this.#tasks.start('place', () => this.#claimPlace());
+    if (this.#followersNotes.isDue(this.#foundIndex)) this.#tasks.start('place', () => this.#checkFollowersNotes());
+    if (this.#isFullDue) this.#tasks.start('full', () => this.#uploadFull(record));
+    if (this.#doubts.isDue) this.#tasks.start('doubt', () => this.#noteDoubts(record));
     const log = this.#log;
     if (log !== undefined && log.end.index < this.#lastIndex && (this.#isHurried || log.isDue)) {
-      this.#start('log', () => this.#uploadLog(log));
+      this.#tasks.start('log', () => this.#uploadLog(log));
     }
     if (this.#base === 'present' && this.#context.clock.nowMs() - this.#linkedMs >= this.#context.limits.renewalsMs)
-      this.#start('chain', () => this.#confirmEnds(record));
-    if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#start('survey', () => this.#survey(record));
+      this.#tasks.start('chain', () => this.#confirmEnds(record));
+    if (this.#context.clock.nowMs() >= this.#surveyDueMs) this.#tasks.start('survey', () => this.#survey(record));
     if (this.#isNoteDue)
-      this.#start('note', () => this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried));
-    if (this.#isChoiceDue && this.#base === 'present') this.#start('choice', () => this.#checkChoice(record));
+      this.#tasks.start('note', () =>
+        this.#notes.write(record.id, this.#writers[0], this.#uploadedIndex, this.#isHurried),
+      );
+    if (this.#isChoiceDue && this.#base === 'present') this.#tasks.start('choice', () => this.#checkChoice(record));
     // While the parent's dates lie in the future, its clock may be the wrong one.
     const shared = this.#sharedTimes;
     if (shared !== undefined && shared.untilMs < this.#context.calendar.dateMs())
-      this.#start('clock', () => this.#noteShared(record, shared));
+      this.#tasks.start('clock', () => this.#noteShared(record, shared));
     const endMs = log?.end.timeMs ?? 0;
     if (endMs > this.#futureMs && isInFuture(endMs, this.#context.calendar.dateMs()))
-      this.#start('clock', () => this.#noteClock(record, endMs));
+      this.#tasks.start('clock', () => this.#noteClock(record, endMs));
   }
 
   /** Takes the last upload that a follower has noted. */
@@ -262,9 +254,9 @@ export class Uploader {
   get isFinished(): boolean {
     if (this.#refusal !== undefined || this.#context.attempts.hasEnded) return true;
     if (this.#record === undefined || this.#base === 'assumed') return false;
-    if (this.#isNoteDue || this.#running.has('note')) return false;
-    if (this.#base === 'present') return !this.#running.has('log') && this.isComplete;
-    return !this.#running.has('full') && !this.#mayTakeFull;
+    if (this.#isNoteDue || this.#tasks.isRunning('note')) return false;
+    if (this.#base === 'present') return !this.#tasks.isRunning('log') && this.isComplete;
+    return !this.#tasks.isRunning('full') && !this.#mayTakeFull;
   }
 
   /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */
@@ -295,7 +287,7 @@ export class Uploader {
     const { replica, attempts, backlog } = this.#context;
     const { appliedIndex, directory } = replica.state;
     const isBaseless = this.#base === 'missing';
-    const failure = attempts.problem ?? this.#fault ?? (isBaseless && isInDoubt(replica) ? IN_DOUBT : undefined);
+    const failure = attempts.problem ?? this.#tasks.fault ?? (isBaseless && isInDoubt(replica) ? IN_DOUBT : undefined);
     const state = failure === undefined ? (this.#base === 'present' ? 'ok' : 'starting') : 'failing';
     const isSettled = !isBaseless && backlog.pendingMs === 0;
     return {
@@ -313,29 +305,6 @@ export class Uploader {
 
   get #lastIndex(): number {
     return this.#last?.index ?? this.#context.replica.state.appliedIndex;
-  }
-
-  #start(task: Task, work: () => Promise<void>): void {
-    if (this.#running.has(task) || this.#context.attempts.hasEnded) return;
-    this.#running.add(task);
-    void this.#run(task, work);
-  }
-
-  /** Requests are repeated inside `work`, so an error here is a bug or the end of the leadership. Neither may stop the member. */
-  async #run(task: Task, work: () => Promise<void>): Promise<void> {
-    const { attempts, counts, limits } = this.#context;
-    try {
-      await work();
-    } catch (error) {
-      if (attempts.hasEnded) return;
-      counts.errors += 1;
-      this.#fault = reasonOf(error);
-      this.#context.changed();
-      await attempts.sleep(limits.retryMsMax).catch(() => {});
-      this.#fault = undefined;
-    }
-    this.#running.delete(task);
-    this.#context.changed();
   }
 
   // ---- takeover --------------------------------------------------------------------------------------------------
@@ -431,7 +400,10 @@ export class Uploader {
 
   /** A recursive deletion lists first, so in a busy cluster it spares the last file and takes the full. */
   async #confirmEnds({ id }: TimelineRecord): Promise<void> {
-    this.#linkedMs = this.#context.clock.nowMs();
+    const nowMs = this.#context.clock.nowMs();
+    this.#linkedMs = nowMs;
+    // A deletion may still be running, and take the files between the new full and the last file.
+    if (nowMs - this.#gapMs < this.#context.limits.surveyMs) this.#surveyDueMs = Math.min(this.#surveyDueMs, nowMs);
     const [last, first] = [this.#lastLink, this.#newestFull && doneOf(id, this.#newestFull)];
     await this.#confirm(last);
     if (first?.name !== last?.name) await this.#confirm(first);
@@ -470,6 +442,7 @@ export class Uploader {
   /** The warning lasts until the next full. */
   #reportGap(gap: string): void {
     this.#context.counts.gaps += 1;
+    this.#gapMs = this.#context.clock.nowMs();
     this.#warnings.set('gap', `${gap}; the revisions up to the next full backup cannot be restored`);
   }
 
@@ -479,8 +452,8 @@ export class Uploader {
 
   get #isFullDue(): boolean {
     const { replica, calendar, clock, limits } = this.#context;
-    if (this.#running.has('full') || !this.#mayTakeFull) return false;
-    const isSurveying = this.#running.has('survey') || this.#surveyDueMs === Number.NEGATIVE_INFINITY;
+    if (this.#tasks.isRunning('full') || !this.#mayTakeFull) return false;
+    const isSurveying = this.#tasks.isRunning('survey') || this.#surveyDueMs === Number.NEGATIVE_INFINITY;
     if (this.#base === 'missing') return !(this.#hasLostLink && isSurveying);
     const full = this.#newestFull;
     const { store, appliedIndex } = replica.state;
@@ -564,7 +537,7 @@ export class Uploader {
       others instanceof ArchiveError ? others.message : (others.unrelated ?? others.child),
     );
     this.#isChoiceDue = record.parent !== undefined;
-    if (!this.#isHurried) this.#start('prune', () => this.#prune(record, timeline));
+    if (!this.#isHurried) this.#tasks.start('prune', () => this.#prune(record, timeline));
   }
 
   async #checkChoice(record: TimelineRecord): Promise<void> {

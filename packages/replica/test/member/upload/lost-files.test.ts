@@ -38,6 +38,18 @@ test('a busy leader notices within a minute that all but its last files are gone
   await backed.assertRestores();
 });
 
+test('a deletion that goes on after the new full is noticed within a minute too', async () => {
+  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  await backed.write(3, 1_500);
+  for (const folder of ['/full/', '/log/']) {
+    const spared = folder === '/log/' ? backed.names(folder).at(-1) : undefined;
+    for (const name of backed.names(folder)) if (name !== spared) backed.bucket.files.delete(name);
+    await backed.write(6, 1_500);
+  }
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
 test('a full does not count if the bucket was emptied during its upload', async () => {
   const backed = new BackedUpCluster();
   const { bucket } = backed;
