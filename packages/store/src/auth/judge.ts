@@ -29,8 +29,9 @@ import {
   type RangeOperation,
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
-import { COSTLY_CHARS, LeaseVerdicts, type Permitted } from './lease-verdicts.js';
+import { COSTLY_CHARS, LeaseVerdicts } from './lease-verdicts.js';
 import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+import { type Permitted, Unions } from './unions.js';
 
 /** A request that needs authorization but is not a store operation. */
 export type OtherDemand =
@@ -75,6 +76,7 @@ export class Judge {
   /** Cache of each user's readable and writable ranges, filled on the user's first request. */
   readonly #ranges = new Map<string, Ranges>();
   readonly #rangesByRole = new Map<string, Ranges<KeyRanges>>();
+  readonly #unions = new Unions();
   readonly #verdicts = new LeaseVerdicts(() => this.#leases.lazyDeletions?.() ?? 0);
   /** The verdict that the current check assumes for a lease once it has used up `#charsLeft`. */
   #assumption: 'allowed' | 'denied' | undefined;
@@ -202,10 +204,9 @@ export class Judge {
   }
 
   #covers(ranges: Permitted, range: KeyRange): boolean {
-    if (KeyRanges.cover(ranges, range)) return true;
-    return (
-      this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => KeyRanges.cover(ranges, owner))
-    );
+    const union = this.#unions.of(ranges);
+    if (union.covers(range)) return true;
+    return this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => union.covers(owner));
   }
 
   #mayAttachOnce(write: Permitted, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {

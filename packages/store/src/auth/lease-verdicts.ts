@@ -2,16 +2,14 @@
  * Remembers the costly checks of permissions on leases. No range spares the check of each marker of `once`, and a lease is renewed again and
  * again. Members remember different checks, so a verdict counts only while all that decides it is unchanged.
  */
-import type { KeyRanges } from '../keyspace/key-ranges.js';
+
 import type { LeaseEdition } from '../model/types.js';
+import type { Permitted } from './unions.js';
 
 /** Characters of checked keys from which a verdict is kept. The quota counts those keys, and the verdicts take far less memory. */
 export const COSTLY_CHARS = 4_096;
 /** Characters of a lease's keys that pay for one verdict, so that the verdicts of many users stay small beside those keys. */
 const CHARS_PER_VERDICT = 256;
-
-/** The ranges of each of a user's roles. A merged set would copy a large role for every user who has it. */
-export type Permitted = readonly KeyRanges[];
 
 interface Verdicts {
   readonly changes: number;

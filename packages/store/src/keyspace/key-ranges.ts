@@ -58,6 +58,12 @@ export class KeyRanges {
     return this.#intervals.length === 0;
   }
 
+  /** Number of disjoint ranges. */
+  get size(): number {
+    this.#merge();
+    return this.#intervals.length;
+  }
+
   add(range: KeyRange): void {
     this.#push(intervalOf(range));
   }
@@ -99,21 +105,9 @@ export class KeyRanges {
 
   /** Whether every key of the range is in the set. For an inverted range, only the start key is checked. */
   covers(range: KeyRange): boolean {
-    return KeyRanges.cover([this], range);
-  }
-
-  /** Like covers(), for the union of the sets. */
-  static cover(sets: readonly KeyRanges[], range: KeyRange): boolean {
-    for (let from = range.key; ; ) {
-      let reach = from;
-      for (const set of sets) {
-        const end = set.#endAt(from);
-        if (end > reach) reach = end;
-      }
-      if (reach === from) return false;
-      if (range.rangeEnd === undefined || (endOf(range) ?? NO_END) <= reach) return true;
-      from = reach;
-    }
+    const end = this.#endAt(range.key);
+    if (end === NO_END) return true;
+    return range.key < end && (range.rangeEnd === undefined || (endOf(range) ?? NO_END) <= end);
   }
 
   /** Returns the end of the last interval that starts at or before `key`, or '' if there is none. No other interval can contain the key. */

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, platform, put } from '@quorate/testkit/common/store';
 import { Judge } from '../../src/auth/judge.js';
+import { UNITED_RANGES_MAX, Unions } from '../../src/auth/unions.js';
 import { type AuthState, type Demand, NO_AUTH, Store } from '../../src/index.js';
 import { KeyRanges } from '../../src/keyspace/key-ranges.js';
 
@@ -80,4 +81,17 @@ test('users share the ranges of a role, whatever other roles they have', (t) => 
     ['permission-denied', undefined, undefined],
   );
   assert.equal(mock.callCount(), state.roles.size);
+});
+
+test('only the latest unions of roles are kept, and always two', () => {
+  const unions = new Unions();
+  const large = new KeyRanges(
+    Array.from({ length: UNITED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined })),
+  );
+  const users = [0, 1, 2].map(() => [large, new KeyRanges()]);
+  const made = users.map((roles) => unions.of(roles));
+  assert.deepEqual(
+    [2, 1, 0].map((at) => unions.of(users[at] ?? []) === made[at]),
+    [true, true, false],
+  );
 });

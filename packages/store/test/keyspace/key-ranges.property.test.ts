@@ -49,8 +49,6 @@ test('a range is covered if each of its keys is in some range of the set', () =>
       const gaps = added.map((one) => one.rangeEnd ?? `${one.key}\0`).filter((end) => isInRange(end, asked));
       const isCovered = [asked.key, ...gaps].every((gap) => added.some((one) => isInRange(gap, one)));
       assert.equal(new KeyRanges(added).covers(asked), isCovered);
-      const apart = added.map((one) => new KeyRanges([one]));
-      assert.equal(KeyRanges.cover(apart, asked), isCovered);
       const isMet = added.some((one) => [one.key, asked.key].some((at) => isInRange(at, one) && isInRange(at, asked)));
       assert.equal(new KeyRanges(added).meets(asked), isMet);
     }),
