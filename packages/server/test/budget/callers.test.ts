@@ -33,10 +33,10 @@ async function scene(t: TestContext, budget: EtcdOptions['budget']) {
   return { server, tokens: await guard(server) };
 }
 
-/** Creates watches with long keys until one is refused. Returns their number and the reason. */
+/** Creates watches of 50 KiB, which is twice their key, until one is refused. Returns their number and the reason. */
 async function fill(stream: Watching): Promise<{ count: number; reason: string }> {
   for (let count = 0; count < 100; count += 1) {
-    stream.create({ key: bytes(`shared${count}`.padEnd(50 * KIB, 'k')) });
+    stream.create({ key: bytes(`shared${count}`.padEnd(25 * KIB, 'k')) });
     const { canceled, cancelReason } = await stream.next();
     if (canceled) return { count, reason: cancelReason };
   }
@@ -49,7 +49,7 @@ test('a stream with a password gets the whole budget, and loses single watches t
   first.create({ key: bytes('shared') });
   await first.next();
   const { count, reason } = await fill(first);
-  assert.ok(count >= 18, `${count} watches`);
+  assert.ok(count >= 18 && count <= 20, `${count} watches`);
   assert.match(reason, /heap allows 1048576 bytes$/);
   const second = new Watching(server, { token: tokens.writer });
   const gained = (await fill(second)).count;
@@ -66,7 +66,7 @@ test('a stream with a password gets the whole budget, and loses single watches t
 test('a name without its password spends the share of strangers', async (t) => {
   const { server, tokens } = await scene(t, {});
   const own = new Watching(server, { token: tokens.reader });
-  own.create({ key: bytes('shared'.padEnd(300 * KIB, 'k')) });
+  own.create({ key: bytes('shared'.padEnd(150 * KIB, 'k')) });
   await own.next();
   const stranger = await RawConnection.open(server.address);
   const head = `POST /v3/kv/put HTTP/1.1\r\nHost: x\r\nAuthorization: ${basic('wrong')}\r\nContent-Length: 999999`;

@@ -323,8 +323,9 @@ export class Keyspace {
     return this.leases.bytesAt(LIGHT_KEY_LEASE_VERSION) + Math.max(0, bytes - this.pins.bytes);
   }
 
+  /** A long key is returned as the store's own string, so that whoever keeps it does not keep a request's copy. */
   keyValue(key: Key, version: Version): KeyValue {
-    return this.record.keyValue(key, version, false);
+    return this.record.keyValue(key.length > PACKED_BYTES_MAX ? this.versions.key(version) : key, version, false);
   }
 }
 

@@ -333,3 +333,12 @@ test('a watch of a long key keeps no copy of it, and sees only that key in a lar
     [256],
   );
 });
+
+test("the event of a long key has the store's own string, which a watcher may keep", (t) => {
+  const bench = new Bench();
+  const key = 'k'.repeat(200);
+  bench.watch(watchOf(key, undefined), new Recorder());
+  const { mock } = t.mock.method(bench.store.keyspace.keys, 'text');
+  bench.apply(put(key, 'v'));
+  assert.equal(mock.callCount(), 1);
+});

@@ -106,7 +106,8 @@ export class WatchStream implements WatchOwner {
     const startRevision = safeInteger(request.startRevision);
     const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
-    const id = refusal ?? this.#admit(watchId, key.length + (rangeEnd?.length ?? 0));
+    // The watches of one range share a group, which keeps the strings of the first even after that watch has gone.
+    const id = refusal ?? this.#admit(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
     if (typeof id === 'string') {
       this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: id });
       return;
