@@ -6,12 +6,20 @@ import { type TestContext, test } from 'node:test';
 import { connect as connectSecurely } from 'node:tls';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { Client } from '@quorate/client';
 import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
 import { COSTS } from '@quorate/server/budget/budget';
 import { JudgedStream } from '@quorate/server/etcd/guards/judged-stream';
 import { TestCa } from '@quorate/testkit';
-import { guard } from '@quorate/testkit/servers/guarded-server';
-import { doorWith, type EtcdOptions, type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import {
+  doorWith,
+  type EtcdOptions,
+  type RunningEtcd,
+  runEtcd,
+  until,
+  Watching,
+} from '@quorate/testkit/servers/server';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;
@@ -293,4 +301,20 @@ test('the charges cover an HTTP/2 body in frames of one byte that nobody reads',
     socket.write(join(body, frame(PING, 0, 0, MARK)));
     for (let seen = join(); !seen.includes(MARK); ) seen = join(seen, ...((await once(socket, 'data')) as Buffer[]));
   });
+});
+
+test('a quiet watch keeps no old copy of the users and roles', async (t) => {
+  const server = await runEtcd(t);
+  const { door } = server.member;
+  const watching = new Watching(server, { token: (await guard(server)).reader });
+  watching.create({ key: Buffer.from('shared') });
+  assert.equal((await watching.next()).canceled, false);
+  const old = new WeakRef(door.rights().auth);
+  const client = new Client({ endpoints: [server.address], auth: { user: 'root', password: PASSWORD } });
+  await client.auth.addRole('another').finally(() => client.close());
+  await until(() => {
+    collect();
+    return old.deref() === undefined;
+  });
+  watching.stream.cancel();
 });

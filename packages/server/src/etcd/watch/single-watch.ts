@@ -74,6 +74,15 @@ interface Delivery {
   readonly keysOnly: boolean;
 }
 
+const IDENTITIES = new WeakMap<AuthState, symbol>();
+
+/** A quiet watch must not keep an old copy of all users and roles. Their revision would not do, because turning users on leaves it as it is. */
+function identityOf(auth: AuthState): symbol {
+  const identity = IDENTITIES.get(auth) ?? Symbol('users and roles');
+  IDENTITIES.set(auth, identity);
+  return identity;
+}
+
 export class SingleWatch implements WatchSink {
   readonly id: number;
   readonly watcher: Watcher;
@@ -87,8 +96,8 @@ export class SingleWatch implements WatchSink {
   readonly #detail: Detail;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
-  /** The users and roles as they were at this watch's last permission check. */
-  #judgedBy: AuthState;
+  /** Stands for the users and roles as they were at this watch's last permission check. */
+  #judgedBy: symbol;
 
   constructor(
     owner: WatchOwner,
@@ -104,7 +113,7 @@ export class SingleWatch implements WatchSink {
     this.#detail = keysOnly ? 'keys' : options.previous ? 'previous' : 'plain';
     this.#mayFragment = mayFragment;
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
-    this.#judgedBy = owner.etcd.door.rights().auth;
+    this.#judgedBy = identityOf(owner.etcd.door.rights().auth);
     this.watcher = owner.etcd.door.watch(options, this);
   }
 
@@ -180,7 +189,7 @@ export class SingleWatch implements WatchSink {
    * checked only after users or roles have changed.
    */
   judge(): boolean {
-    const { auth } = this.#etcd.door.rights();
+    const auth = identityOf(this.#etcd.door.rights().auth);
     if (auth === this.#judgedBy) return true;
     const loss = this.#etcd.lossOf?.({ kind: 'watch', ...this.#range });
     if (loss === undefined) {
