@@ -204,9 +204,10 @@ export class Judge {
   }
 
   #covers(ranges: Permitted, range: KeyRange): boolean {
-    const union = this.#unions.of(ranges);
-    if (union.covers(range)) return true;
-    return this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => union.covers(owner));
+    if (this.#unions.cover(ranges, range)) return true;
+    return (
+      this.#knowsRecipes && holdsForOwners(range, this.#clusterVersion(), (owner) => this.#unions.cover(ranges, owner))
+    );
   }
 
   #mayAttachOnce(write: Permitted, key: KeyRange, lease: LeaseId, checked: Set<string> | undefined): boolean {

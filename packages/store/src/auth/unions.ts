@@ -1,8 +1,10 @@
 /**
- * Merges the ranges of a user's roles, so that a check is one search. A role's ranges are kept once, and a union only refers to them. Many
- * users may each combine a large role with another, so only the latest unions are kept.
+ * Checks a range against all of a user's roles. A role's ranges are kept once, and are searched one role after the other. Once a user's
+ * searches have cost as much as merging the roles, a union takes their place. Only the latest unions are kept, because many users may each
+ * combine a large role with another.
  */
-import { KeyRanges } from '../keyspace/key-ranges.js';
+import { intervalOf, KeyRanges } from '../keyspace/key-ranges.js';
+import type { KeyRange } from '../model/types.js';
 
 /** The readable or the writable ranges of each of a user's roles. */
 export type Permitted = readonly KeyRanges[];
@@ -14,11 +16,31 @@ const KEPT_MIN = 2;
 
 export class Unions {
   readonly #kept = new Map<Permitted, KeyRanges>();
+  readonly #searchesLeft = new WeakMap<Permitted, number>();
   #ranges = 0;
 
-  of(roles: Permitted): KeyRanges {
+  /** Whether every key of the range is in some role. */
+  cover(roles: Permitted, range: KeyRange): boolean {
     const known = roles.length === 1 ? roles[0] : this.#kept.get(roles);
-    if (known !== undefined) return known;
+    if (known !== undefined) return known.covers(range);
+    let left = this.#searchesLeft.get(roles) ?? roles.reduce((sum, { size }) => sum + size, 0);
+    for (let from = range.key; left > 0; ) {
+      let reach = from;
+      for (const role of roles) {
+        const end = role.endAt(from);
+        if (end > reach) reach = end;
+      }
+      left -= roles.length;
+      this.#searchesLeft.set(roles, left);
+      if (reach === from) return false;
+      if (range.rangeEnd === undefined || intervalOf(range).end <= reach) return true;
+      from = reach;
+    }
+    this.#searchesLeft.delete(roles);
+    return this.#unite(roles).covers(range);
+  }
+
+  #unite(roles: Permitted): KeyRanges {
     const union = new KeyRanges();
     for (const role of roles) union.addAll(role);
     this.#kept.set(roles, union);

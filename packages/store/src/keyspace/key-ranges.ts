@@ -100,18 +100,18 @@ export class KeyRanges {
   }
 
   has(key: Key): boolean {
-    return key < this.#endAt(key);
+    return key < this.endAt(key);
   }
 
   /** Whether every key of the range is in the set. For an inverted range, only the start key is checked. */
   covers(range: KeyRange): boolean {
-    const end = this.#endAt(range.key);
+    const end = this.endAt(range.key);
     if (end === NO_END) return true;
     return range.key < end && (range.rangeEnd === undefined || (endOf(range) ?? NO_END) <= end);
   }
 
   /** Returns the end of the last interval that starts at or before `key`, or '' if there is none. No other interval can contain the key. */
-  #endAt(key: Key): Key {
+  endAt(key: Key): Key {
     this.#merge();
     const intervals = this.#intervals;
     const count = countBelow(intervals.length, (at) => (intervals[at] as Interval).from <= key);

@@ -83,15 +83,22 @@ test('users share the ranges of a role, whatever other roles they have', (t) => 
   assert.equal(mock.callCount(), state.roles.size);
 });
 
-test('only the latest unions of roles are kept, and always two', () => {
+test('roles are merged only once their searches have cost as much, and only the latest unions are kept', (t) => {
   const unions = new Unions();
-  const large = new KeyRanges(
-    Array.from({ length: UNITED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined })),
-  );
+  const keys = Array.from({ length: UNITED_RANGES_MAX }, (_, at) => ({ key: `k${at}`, rangeEnd: undefined }));
+  const large = new KeyRanges(keys);
   const users = [0, 1, 2].map(() => [large, new KeyRanges()]);
-  const made = users.map((roles) => unions.of(roles));
+  const { mock } = t.mock.method(KeyRanges.prototype, 'addAll');
+  const mergesAfter = (user: number, count: number): number => {
+    assert.ok(keys.slice(0, count).every((key) => unions.cover(users[user] ?? [], key)));
+    return mock.callCount() / 2;
+  };
   assert.deepEqual(
-    [2, 1, 0].map((at) => unions.of(users[at] ?? []) === made[at]),
-    [true, true, false],
+    [0, 1, 2].map((user) => mergesAfter(user, 100)),
+    [0, 0, 0],
+  );
+  assert.deepEqual(
+    [0, 1, 2, 1, 0].map((user) => mergesAfter(user, 60_000)),
+    [1, 2, 3, 3, 4],
   );
 });
