@@ -103,8 +103,8 @@ export class Uploader {
   #listedMs: number | undefined;
   /** Reading of the clock when both ends of the chain were last looked for. */
   #linkedMs: number;
-  /** Reading of the clock at the last gap. */
-  #gapMs = Number.NEGATIVE_INFINITY;
+  /** Reading of the clock at the last lost link. A survey's own findings do not count, or a listing that lags would keep surveys frequent. */
+  #lostMs = Number.NEGATIVE_INFINITY;
   #dates: Dates;
   #refusal: string | undefined;
   readonly #warnings = new Warnings();
@@ -403,7 +403,7 @@ export class Uploader {
     const nowMs = this.#context.clock.nowMs();
     this.#linkedMs = nowMs;
     // A deletion may still be running, and take the files between the new full and the last file.
-    if (nowMs - this.#gapMs < this.#context.limits.surveyMs) this.#surveyDueMs = Math.min(this.#surveyDueMs, nowMs);
+    if (nowMs - this.#lostMs < this.#context.limits.surveyMs) this.#surveyDueMs = Math.min(this.#surveyDueMs, nowMs);
     const [last, first] = [this.#lastLink, this.#newestFull && doneOf(id, this.#newestFull)];
     await this.#confirm(last);
     if (first?.name !== last?.name) await this.#confirm(first);
@@ -418,6 +418,7 @@ export class Uploader {
     this.#log = undefined;
     this.#uploadedIndex = 0;
     this.#hasLostLink = true;
+    this.#lostMs = this.#context.clock.nowMs();
     // The survey puts the timeline's record back.
     this.#surveyDueMs = Number.NEGATIVE_INFINITY;
     this.#loseBase(`the bucket has lost ${link.name}`);
@@ -442,7 +443,6 @@ export class Uploader {
   /** The warning lasts until the next full. */
   #reportGap(gap: string): void {
     this.#context.counts.gaps += 1;
-    this.#gapMs = this.#context.clock.nowMs();
     this.#warnings.set('gap', `${gap}; the revisions up to the next full backup cannot be restored`);
   }
 
