@@ -311,7 +311,8 @@ test('a quiet watch keeps no old copy of the users and roles', async (t) => {
   assert.equal((await watching.next()).canceled, false);
   const old = new WeakRef(door.rights().auth);
   const client = new Client({ endpoints: [server.address], auth: { user: 'root', password: PASSWORD } });
-  await client.auth.addRole('another').finally(() => client.close());
+  t.after(() => client.close());
+  await client.auth.addRole('another');
   await until(() => {
     collect();
     return old.deref() === undefined;
