@@ -1,8 +1,9 @@
 /** Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor. */
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
+import { memoryThere } from '@quorate/replica/starting';
 
-/** Maximum number of callers whose handlers are cached. */
-const CALLERS_MAX = 1_000;
+/** Maximum number of callers whose handlers are cached. The budget does not count them, so a small heap has one for each MiB. */
+const CALLERS_MAX = Math.min(1_000, memoryThere().heapBytes / 2 ** 20);
 
 interface Entry<Handlers> {
   readonly caller: Caller;

@@ -29,7 +29,7 @@ export interface BudgetOptions {
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'renewal' | 'connection';
+type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'renewal' | 'connection' | 'caller';
 
 /** Bytes of memory that a thing takes besides its headers, keys and body. */
 export const COSTS: Readonly<Record<Thing, number>> = {
@@ -43,6 +43,8 @@ export const COSTS: Readonly<Record<Thing, number>> = {
   renewal: 2 * KIB,
   /** The most that an idle connection keeps on the heap, including its tables of headers and its last credentials. */
   connection: 32 * KIB,
+  /** The services of a user, which each of its calls may keep after they have left the cache (auth/by-caller.ts). */
+  caller: 8 * KIB,
 };
 
 /** Longest credentials that a connection may remember. */

@@ -7,8 +7,10 @@ import { connect as connectSecurely } from 'node:tls';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Client } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
 import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
 import { COSTS } from '@quorate/server/budget/budget';
+import { LoggedRenewals } from '@quorate/server/etcd/common/logged-renewals';
 import { JudgedStream } from '@quorate/server/etcd/guards/judged-stream';
 import { TestCa } from '@quorate/testkit';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
@@ -318,4 +320,20 @@ test('a quiet watch keeps no old copy of the users and roles', async (t) => {
     return old.deref() === undefined;
   });
   watching.stream.cancel();
+});
+
+test('callers share the records of renewals, and a stream pays for the services of its caller', async (t) => {
+  const server = await runEtcd(t);
+  const tokens = await guard(server);
+  const { mock } = t.mock.method(LoggedRenewals.prototype, 'ttlWithinSlack');
+  const { LeaseKeepAlive } = SERVICES['etcdserverpb.Lease'];
+  const client = new Client({ endpoints: [server.address] });
+  t.after(() => client.close());
+  for (const token of [tokens.reader, tokens.writer]) {
+    const stream = await client.stream(LeaseKeepAlive, { metadata: { token } });
+    await stream.send({ ID: 1n });
+    await stream.next();
+  }
+  assert.deepEqual([mock.callCount(), new Set(mock.calls.map((call) => call.this)).size], [2, 1]);
+  assert.ok(server.budget.memory.used >= 2 * (COSTS.grpcStream + COSTS.caller));
 });

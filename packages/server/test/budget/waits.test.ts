@@ -149,7 +149,7 @@ test('a caller that needs room ends only as many waiting locks as it needs', asy
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB } });
   const tokens = await guard(server);
   const { memory } = server.budget;
-  const name = Buffer.from('shared'.padEnd(7 * KIB, 'k'));
+  const name = Buffer.from('shared'.padEnd(6.5 * KIB, 'k'));
   await call(server, Lock, { name }, { token: tokens.root });
   for (let count = 1; count <= 8; count += 1) {
     send(t, server, Lock, { name }, tokens.root);

@@ -3,6 +3,7 @@ import type { Cluster, ServedDoor } from '@quorate/replica';
 import type { Demand } from '@quorate/store';
 import type { CallTimes } from './call-times.js';
 import type { Headers } from './header.js';
+import type { LoggedRenewals } from './logged-renewals.js';
 import type { CallContext, RpcFailure } from './service.js';
 import type { EtcdSettings } from './settings.js';
 import type { SortedLists } from './sorted-lists.js';
@@ -19,6 +20,8 @@ export interface EtcdOwner {
   readonly cluster: Cluster;
   /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
   readonly sortedLists?: SortedLists | undefined;
+  /** Shared by all callers. Default: separate ones per LeaseService. */
+  readonly loggedRenewals?: LoggedRenewals | undefined;
   /**
    * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
    * Default: everything is allowed.

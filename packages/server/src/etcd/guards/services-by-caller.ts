@@ -14,6 +14,7 @@ import { ByCaller } from '../../auth/by-caller.js';
 import type { Callers } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
 import { etcdFailure, INTERNAL, memberFailure, storeFailure } from '../common/errors.js';
+import { LoggedRenewals } from '../common/logged-renewals.js';
 import { loginFailure, passwordFailure, TOO_MANY } from '../common/login-failures.js';
 import type { EtcdOwner } from '../common/owner.js';
 import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
@@ -65,11 +66,11 @@ export class ServicesByCaller {
     this.#callers = callers;
     this.#onFault = onFault;
     this.#gate = callers.gateOf(owner.door);
-    const sortedLists = new SortedLists();
+    const shared = { sortedLists: new SortedLists(), loggedRenewals: new LoggedRenewals() };
     this.#byCaller = new ByCaller(owner.door, (door) => {
       const served = make({
         ...owner,
-        sortedLists,
+        ...shared,
         door,
         cluster: clusterThrough(owner.cluster, door),
         refusalOf: (demand, call, ifCostly) =>

@@ -15,19 +15,11 @@
  */
 
 import type { Result } from '@quorate/replica/serving';
-import { type LeaseId, RENEWAL_SLACK_MS_MAX, type Response, renewalSlackMs } from '@quorate/store';
+import type { LeaseId, Response } from '@quorate/store';
+import { LoggedRenewals, type Moment } from '../common/logged-renewals.js';
 import type { EtcdOwner } from '../common/owner.js';
 
 type Done = (result: Result<Response>) => void;
-
-/**
- * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
- * clock may jump.
- */
-export interface Moment {
-  readonly monotonicMs: number;
-  readonly wallMs: number;
-}
 
 function now(): Moment {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
@@ -36,31 +28,11 @@ function now(): Moment {
 /** First cluster version in which a lease renewal grants extra time (slack) on top of the TTL. */
 const SLACK_VERSION = 3;
 
-function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
-  const wallMs = to.wallMs - from.wallMs;
-  return to.monotonicMs - from.monotonicMs < slackMs && wallMs >= 0 && wallMs < slackMs;
-}
-
-type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf'>;
-
-/** A renewal that went through the Raft log. */
-interface Logged {
-  readonly askedAt: Moment;
-  readonly ttlSeconds: number;
-}
+type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf' | 'loggedRenewals'>;
 
 export class Renewals {
   readonly #owner: RenewalsOwner;
-  /**
-   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
-   * cheaply.
-   *
-   * New entries go into #latest. Periodically, #former is dropped as a whole and #latest takes its place. By then, every renewal in #former
-   * is too old to let a later renewal skip the log.
-   */
-  #latest = new Map<LeaseId, Logged>();
-  #former = new Map<LeaseId, Logged>();
-  #latestSince: Moment;
+  readonly #logged: LoggedRenewals;
   readonly #now: () => Moment;
   /** Whether the cluster has reached SLACK_VERSION. */
   #isVersionReached = false;
@@ -68,18 +40,17 @@ export class Renewals {
   constructor(owner: RenewalsOwner, clock: () => Moment = now) {
     this.#owner = owner;
     this.#now = clock;
-    this.#latestSince = clock();
+    this.#logged = owner.loggedRenewals ?? new LoggedRenewals();
   }
 
   renew(lease: LeaseId, done: Done): void {
     const askedAt = this.#now();
-    const logged = this.#latest.get(lease) ?? this.#former.get(lease);
-    if (logged === undefined || !isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, askedAt)) {
+    const ttlSeconds = this.#logged.ttlWithinSlack(lease, askedAt);
+    if (ttlSeconds === undefined) {
       this.#log(lease, askedAt, done);
       return;
     }
     const { door } = this.#owner;
-    const { ttlSeconds } = logged;
     if (door.isCurrentLeader()) this.#answer(lease, ttlSeconds, askedAt, done);
     else
       door.read('linearizable', (result) => {
@@ -117,18 +88,9 @@ export class Renewals {
     const hasSlack = this.#hasSlack();
     this.#owner.door.execute({ operation, limits: undefined }, (result) => {
       if (hasSlack && result.ok && result.value.kind === 'lease')
-        this.#remember(lease, askedAt, result.value.ttlSeconds);
+        this.#logged.add(lease, askedAt, result.value.ttlSeconds);
       done(result);
     });
-  }
-
-  #remember(lease: LeaseId, askedAt: Moment, ttlSeconds: number): void {
-    if (!isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, askedAt)) {
-      this.#former = this.#latest;
-      this.#latest = new Map();
-      this.#latestSince = askedAt;
-    }
-    this.#latest.set(lease, { askedAt, ttlSeconds });
   }
 
   #hasSlack(): boolean {

@@ -36,16 +36,17 @@ export class GrpcClaims implements Accountant {
       return Claim.open(this.#budget.probeTerms(this.#host), cost + headBytes, claimant);
     }
     const authorization = head.metadata.get('token') ?? head.metadata.get('authorization');
+    const bytes = cost + headBytes + ((authorization ?? this.#certificateName) === undefined ? 0 : COSTS.caller);
     if (authorization !== this.#authorization || nowMs >= this.#knownUntilMs) {
       const terms = this.#budget.termsOf({ host: this.#host, authorization, certificateName: this.#certificateName });
       const refusal = this.#seat?.use(terms);
       if (refusal !== undefined) return refusal;
-      if (terms.isBulky === true) return this.#claimOnce(terms, cost + headBytes, claimant);
+      if (terms.isBulky === true) return this.#claimOnce(terms, bytes, claimant);
       this.#terms = terms;
       this.#authorization = authorization;
       this.#knownUntilMs = terms.who.isStranger ? 0 : nowMs + KNOWN_MS;
     }
-    return Claim.open(this.#terms, cost + headBytes, claimant);
+    return Claim.open(this.#terms, bytes, claimant);
   }
 
   /** Remembers the caller for the connection's buffers, but not its credentials. */

@@ -3,8 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Result } from '@quorate/replica/internal';
 import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
+import type { Moment } from '../../../src/etcd/common/logged-renewals.js';
 import type { EtcdOwner } from '../../../src/etcd/common/owner.js';
-import { type Moment, Renewals } from '../../../src/etcd/lease/renewals.js';
+import { Renewals } from '../../../src/etcd/lease/renewals.js';
 
 const LEASE: LeaseId = 7n;
 

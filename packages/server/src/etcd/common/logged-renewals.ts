@@ -1,0 +1,50 @@
+/** The renewals that have lately gone through the Raft log (lease/renewals.ts). All callers share them, because an idle caller would never drop its own. */
+import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/store';
+
+/**
+ * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
+ * clock may jump.
+ */
+export interface Moment {
+  readonly monotonicMs: number;
+  readonly wallMs: number;
+}
+
+function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
+  const wallMs = to.wallMs - from.wallMs;
+  return to.monotonicMs - from.monotonicMs < slackMs && wallMs >= 0 && wallMs < slackMs;
+}
+
+/** A renewal that went through the Raft log. */
+interface Logged {
+  readonly askedAt: Moment;
+  readonly ttlSeconds: number;
+}
+
+export class LoggedRenewals {
+  /**
+   * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
+   * cheaply.
+   *
+   * New entries go into #latest. Periodically, #former is dropped as a whole and #latest takes its place. By then, every renewal in #former
+   * is too old to let a later renewal skip the log.
+   */
+  #latest = new Map<LeaseId, Logged>();
+  #former = new Map<LeaseId, Logged>();
+  #latestSince: Moment | undefined;
+
+  /** Returns the lease's TTL, unless the slack of its last logged renewal is used up. */
+  ttlWithinSlack(lease: LeaseId, at: Moment): number | undefined {
+    const logged = this.#latest.get(lease) ?? this.#former.get(lease);
+    return logged && isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, at) ? logged.ttlSeconds : undefined;
+  }
+
+  add(lease: LeaseId, askedAt: Moment, ttlSeconds: number): void {
+    if (this.#latestSince === undefined || !isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, askedAt)) {
+      this.#former = this.#latest;
+      this.#latest = new Map();
+      this.#latestSince = askedAt;
+    }
+    this.#latest.set(lease, { askedAt, ttlSeconds });
+  }
+}
