@@ -10,6 +10,7 @@ import { NO_AUTH } from '@quorate/store';
 import { Jwt, type JwtOptions } from './jwt.js';
 import { PasswordChecks, type Refused, type Verdict } from './password-checks.js';
 import { SignedTokens } from './signed-tokens.js';
+import { TokenMap } from './token-map.js';
 
 export interface CallerOptions extends ClientGateOptions {
   /** Token lifetime in milliseconds, counted from the token's last use. */
@@ -41,7 +42,6 @@ export type Login = { readonly outcome: 'ok'; readonly token: string | undefined
 
 const BEARER = /^bearer /i;
 const BASIC = /^basic +/i;
-const LOGGED_OUT_MAX = 10_000;
 
 export function nameOf(text: string): string {
   return Buffer.from(text, 'utf8').toString('latin1');
@@ -74,7 +74,7 @@ export class Callers {
   readonly #jwt: Jwt | undefined;
   readonly #passwords = new PasswordChecks(() => this.#rights().auth);
   /** The signed parts of tokens whose users have logged out at this member. */
-  readonly #loggedOut = new Set<string>();
+  readonly #loggedOut = new TokenMap<true>();
 
   /** Tokens name the cluster that `clusterId` returns. Throws if the keys for JSON Web Tokens cannot be used. */
   constructor(rights: () => StoreRights, options: CallerOptions = CALLER_DEFAULTS, clusterId: () => number = () => 0) {
@@ -123,7 +123,7 @@ export class Callers {
       return { user, revision: undefined, passwordRevision: auth.users.get(user)?.passwordRevision };
     }
     const token = hasScheme ? authorization.replace(BEARER, '') : authorization;
-    if (this.#loggedOut.size > 0 && this.#loggedOut.has(signedPartOf(token))) return 'invalid';
+    if (this.#loggedOut.size > 0 && this.#loggedOut.get(signedPartOf(token))) return 'invalid';
     if (this.#jwt !== undefined) {
       const claims = this.#jwt.read(token);
       return claims === undefined ? 'invalid' : { user: nameOf(claims.username), revision: claims.revision };
@@ -148,15 +148,13 @@ export class Callers {
   /** Whether a token is still valid. Unlike identify(), this check does not count as a use of the token. */
   isLive(authorization: string): boolean {
     const token = authorization.replace(BEARER, '');
-    if (this.#loggedOut.has(signedPartOf(token))) return false;
+    if (this.#loggedOut.get(signedPartOf(token))) return false;
     return (this.#jwt ? this.#jwt.read(token) : this.#tokens.userOf(this.#rights().auth, token, false)) !== undefined;
   }
 
   /** Makes this member refuse a valid token until its next start. Other members accept the token until it expires. */
   logOut(authorization: string): void {
-    const [oldest = ''] = this.#loggedOut;
-    if (this.#loggedOut.size >= LOGGED_OUT_MAX) this.#loggedOut.delete(oldest);
-    this.#loggedOut.add(signedPartOf(authorization.replace(BEARER, '')));
+    this.#loggedOut.set(signedPartOf(authorization.replace(BEARER, '')), true);
   }
 
   /**

@@ -19,6 +19,7 @@ import {
   verify,
 } from 'node:crypto';
 import { isPadded } from './signed-tokens.js';
+import { TokenMap } from './token-map.js';
 
 export interface JwtOptions {
   readonly method: string;
@@ -47,8 +48,6 @@ export interface JwtClaims {
  */
 const CURVES: Readonly<Record<string, string>> = { ES256: 'prime256v1', ES384: 'secp384r1', ES512: 'secp521r1' };
 const METHOD = /^(?:(?:RS|PS|ES|HS)(?:256|384|512)|EdDSA)$/;
-/** Maximum size of the cache of verified tokens. */
-const KNOWN_MAX = 10_000;
 /** Minimum length of a shared secret. Anyone who holds one token can guess a shorter secret offline. */
 const SECRET_BYTES_MIN = 32;
 const CLUSTER_CLAIM = 'quorate_cluster';
@@ -64,7 +63,7 @@ export class Jwt {
   readonly #audience: string | undefined;
   readonly #clusterId: (() => number) | undefined;
   readonly #signer: Signer;
-  readonly #known = new Map<string, JwtClaims>();
+  readonly #known = new TokenMap<JwtClaims>();
 
   /** Throws if the signing method is unknown or a key does not match the method. */
   constructor({ method, publicKey, privateKey, ttlMs, audience }: JwtOptions, clusterId?: () => number) {
@@ -128,11 +127,7 @@ export class Jwt {
       return undefined;
     if (nbf * 1000 > Date.now()) return undefined;
     const claims = { username, revision: revision as number, exp };
-    if (this.#known.size >= KNOWN_MAX) {
-      const [oldest = token] = this.#known.keys();
-      this.#known.delete(oldest);
-    }
-    this.#known.set(token, claims);
+    this.#known.set(token, claims, username);
     return claims;
   }
 }

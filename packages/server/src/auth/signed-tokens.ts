@@ -12,9 +12,8 @@
  */
 import { createHmac, randomBytes, timingSafeEqual } from 'node:crypto';
 import type { AuthState } from '@quorate/store';
+import { TokenMap } from './token-map.js';
 
-/** Maximum size of the cache of verified tokens. */
-const KNOWN_MAX = 10_000;
 const NONCE_BYTES = 9;
 const KEY_BYTES = 32;
 
@@ -37,7 +36,7 @@ export class SignedTokens {
   readonly #clusterId: () => number;
   readonly #nowMs: () => number;
   /** Cache of tokens verified against `#key`. Verifying a signature takes longer than most reads. */
-  readonly #known = new Map<string, Known>();
+  readonly #known = new TokenMap<Known>();
   #key: Uint8Array | undefined;
 
   constructor(ttlMs: number, clusterId: () => number, nowMs: () => number = Date.now) {
@@ -92,11 +91,7 @@ export class SignedTokens {
     ) as Claims;
     if (clusterId !== undefined && clusterId !== this.#clusterId()) return undefined;
     const known = { user, passwordRevision, usedMs };
-    if (this.#known.size >= KNOWN_MAX) {
-      const [oldest = token] = this.#known.keys();
-      this.#known.delete(oldest);
-    }
-    this.#known.set(token, known);
+    this.#known.set(token, known, user);
     return known;
   }
 }

@@ -1,0 +1,56 @@
+/** Remembers something about the latest tokens, in little memory however long they are. The budget does not count it. */
+import { createHash } from 'node:crypto';
+import { memoryThere } from '@quorate/replica/starting';
+
+const ENTRIES_MAX = 10_000;
+/** Longest token that is its own key. Hashing each one would slow down every request. */
+const KEPT_CHARS_MAX = 256;
+/** Share of the heap that the user names in one map may take. */
+const NAMES_SHARE = 1 / 256;
+
+/** A digest begins with `#`. A token that does so is hashed too, so that it cannot pass for the digest of another. */
+function keyOf(token: string): string {
+  if (token.length <= KEPT_CHARS_MAX && !token.startsWith('#')) return token;
+  return `#${createHash('sha256').update(token, 'utf16le').digest('base64')}`;
+}
+
+export class TokenMap<Value> {
+  readonly #entries = new Map<string, { readonly value: Value; readonly nameChars: number }>();
+  readonly #nameCharsMax = memoryThere().heapBytes * NAMES_SHARE;
+  #nameChars = 0;
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  get(token: string): Value | undefined {
+    return this.#entries.get(keyOf(token))?.value;
+  }
+
+  /** Drops the oldest entries to make room. `name` is the user name that the value keeps, if any. */
+  set(token: string, value: Value, name: string = ''): void {
+    // A part of a header would keep the whole header.
+    const key = structuredClone(keyOf(token));
+    this.#drop(key);
+    this.#nameChars += name.length;
+    for (const oldest of this.#entries.keys()) {
+      if (this.#entries.size < ENTRIES_MAX && this.#nameChars <= this.#nameCharsMax) break;
+      this.#drop(oldest);
+    }
+    this.#entries.set(key, { value, nameChars: name.length });
+  }
+
+  delete(token: string): void {
+    this.#drop(keyOf(token));
+  }
+
+  clear(): void {
+    this.#entries.clear();
+    this.#nameChars = 0;
+  }
+
+  #drop(key: string): void {
+    this.#nameChars -= this.#entries.get(key)?.nameChars ?? 0;
+    this.#entries.delete(key);
+  }
+}
