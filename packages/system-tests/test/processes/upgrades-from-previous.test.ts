@@ -197,7 +197,8 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       await ready(member, PREVIOUS);
     } else {
       await member.waitExit();
-      assert.match(member.logText(10), /start this member with a newer release/);
+      // The message depends on what the member meets first in its files: the cluster's version, or a command of that version.
+      assert.match(member.logText(10), /(?:start this member with|needs) a newer release/);
       await restart(member, 'present', '');
       await ready(member, 'present');
     }
