@@ -1,0 +1,36 @@
+/** Tests what a member spends on JSON Web Tokens that it refuses, and which keys it refuses. */
+import assert from 'node:assert/strict';
+import crypto, { generateKeyPairSync } from 'node:crypto';
+import { syncBuiltinESMExports } from 'node:module';
+import { test } from 'node:test';
+import { Jwt } from '../../src/auth/jwt.js';
+
+function keys() {
+  const { publicKey, privateKey } = generateKeyPairSync('ec', { namedCurve: 'P-256' });
+  return {
+    publicKey: Buffer.from(publicKey.export({ type: 'spki', format: 'pem' })),
+    privateKey: Buffer.from(privateKey.export({ type: 'pkcs8', format: 'pem' })),
+  };
+}
+
+test('an expired token is never verified, and a wrongly signed one only once', (t) => {
+  const own = { method: 'ES256', ttlMs: 60_000, ...keys() };
+  const jwt = new Jwt(own);
+  const issuers = [new Jwt({ ...own, ttlMs: -5_000 }), new Jwt({ ...own, ...keys() }), jwt];
+  const tokens = issuers.map((issuer) => issuer.issue('anna', 1) ?? '');
+  const { mock } = t.mock.method(crypto, 'verify');
+  syncBuiltinESMExports();
+  const outcomes = tokens.map((token) => [[jwt.read(token), jwt.read(token)].filter(Boolean).length, mock.callCount()]);
+  mock.restore();
+  syncBuiltinESMExports();
+  assert.deepEqual(outcomes, [
+    [0, 0],
+    [0, 1],
+    [2, 2],
+  ]);
+});
+
+test('a public key is no shared secret', () => {
+  const options = { method: 'HS256', ttlMs: 60_000, publicKey: keys().publicKey, privateKey: undefined };
+  assert.throws(() => new Jwt(options), /anybody could sign with a public key/);
+});
