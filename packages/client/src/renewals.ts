@@ -94,6 +94,7 @@ export class Renewals {
       await stream.send({ ID: id });
       const { value } = await stream.next();
       if (value === undefined) throw unanswered();
+      this.#calls.hasMetVoter = true;
       return value.TTL;
     } finally {
       stream.cancel();
@@ -119,6 +120,7 @@ export class Renewals {
     line.stream = stream;
     for (const id of line.waiters.keys()) void stream.send({ ID: id });
     for await (const { ID: id, TTL: seconds } of stream) {
+      this.#calls.hasMetVoter = true;
       line.responses += 1;
       line.waiters.get(id)?.resolve(seconds);
       line.waiters.delete(id);
