@@ -64,8 +64,8 @@ export class Jwt {
   readonly #clusterId: (() => number) | undefined;
   readonly #signer: Signer;
   readonly #known = new TokenMap<JwtClaims>();
-  /** Tokens with a wrong signature. They are kept apart, so that they push out no valid one. */
-  readonly #forged = new TokenMap<true>();
+  /** A signature can take milliseconds, and a client repeats a refused token with every call. Such tokens must not push out valid ones. */
+  readonly #signatures = new TokenMap<boolean>();
 
   /** Throws if the signing method is unknown or a key does not match the method. */
   constructor({ method, publicKey, privateKey, ttlMs, audience }: JwtOptions, clusterId?: () => number) {
@@ -115,10 +115,21 @@ export class Jwt {
     return Array.isArray(aud) ? aud.includes(this.#audience) : aud === this.#audience;
   }
 
+  #isSigned(token: string, text: string, signature: string): boolean {
+    let isSigned = this.#signatures.get(token);
+    if (isSigned !== undefined) return isSigned;
+    const signed = Buffer.from(signature, 'base64url');
+    isSigned = !isPadded(signature, signed) && this.#signer.isValid(text, signed);
+    this.#signatures.set(token, isSigned);
+    return isSigned;
+  }
+
   #check(token: string): JwtClaims | undefined {
     const [header = '', body = '', signature = '', rest] = token.split('.');
+    // Nothing unsigned is parsed, because a stranger's JSON may be long and deep.
+    if (rest !== undefined || !this.#isSigned(token, `${header}.${body}`, signature)) return undefined;
     const { alg, crit } = objectIn(header) ?? {};
-    if (rest !== undefined || alg !== this.#method || crit !== undefined) return undefined;
+    if (alg !== this.#method || crit !== undefined) return undefined;
     const given = objectIn(body) ?? {};
     if (!this.#isMeantForUs(given)) return undefined;
     const { username, revision, exp, nbf = 0 } = given;
@@ -126,13 +137,6 @@ export class Jwt {
     if (typeof username !== 'string' || !isWhole || typeof exp !== 'number' || typeof nbf !== 'number')
       return undefined;
     if (nbf * 1000 > Date.now() || exp * 1000 <= Date.now()) return undefined;
-    // The signature comes last, because it can take milliseconds, and a client repeats a bad token with every call.
-    const signed = Buffer.from(signature, 'base64url');
-    if (isPadded(signature, signed) || this.#forged.get(token)) return undefined;
-    if (!this.#signer.isValid(`${header}.${body}`, signed)) {
-      this.#forged.set(token, true);
-      return undefined;
-    }
     const claims = { username, revision: revision as number, exp };
     this.#known.set(token, claims, username);
     return claims;
@@ -153,7 +157,8 @@ function sharedSecret(method: string, secret: Uint8Array | undefined): Signer {
     const found = `this one has ${secret?.length ?? 0}; \`openssl rand -base64 32\` makes one`;
     throw new Error(`${method} needs a secret of at least ${SECRET_BYTES_MIN} bytes, and ${found}`);
   }
-  if (/-----BEGIN (?:[A-Z]+ )?(?:PUBLIC KEY|CERTIFICATE)-----/.test(Buffer.from(secret).toString('latin1')))
+  const pem = Buffer.from(secret).toString('latin1');
+  if (/(?:PUBLIC KEY|CERTIFICATE)-----/.test(pem) && !pem.includes('PRIVATE KEY-----'))
     throw new Error(`${method} needs a secret, and anybody could sign with a public key: take that key's own method`);
   const signed = (text: string): Buffer =>
     createHmac(`sha${method.slice(2)}`, secret)

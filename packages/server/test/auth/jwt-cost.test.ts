@@ -13,7 +13,7 @@ function keys() {
   };
 }
 
-test('an expired token is never verified, and a wrongly signed one only once', (t) => {
+test('an expired or wrongly signed token is verified only once', (t) => {
   const own = { method: 'ES256', ttlMs: 60_000, ...keys() };
   const jwt = new Jwt(own);
   const issuers = [new Jwt({ ...own, ttlMs: -5_000 }), new Jwt({ ...own, ...keys() }), jwt];
@@ -24,10 +24,16 @@ test('an expired token is never verified, and a wrongly signed one only once', (
   mock.restore();
   syncBuiltinESMExports();
   assert.deepEqual(outcomes, [
-    [0, 0],
     [0, 1],
-    [2, 2],
+    [0, 2],
+    [2, 3],
   ]);
+});
+
+test('nothing of a wrongly signed token is parsed', (t) => {
+  const [jwt, other] = [keys(), keys()].map((pair) => new Jwt({ method: 'ES256', ttlMs: 60_000, ...pair }));
+  const { mock } = t.mock.method(JSON, 'parse');
+  assert.deepEqual([jwt?.read(other?.issue('anna', 1) ?? ''), mock.callCount()], [undefined, 0]);
 });
 
 test('a public key is no shared secret', () => {
