@@ -7,9 +7,11 @@
  *
  * The directory's lock alone elects the host. A host that is merely paused keeps that lock, so two members never run on one directory.
  */
+
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { linked, onAbort } from '@quorate/api';
+import { backoffMs, jittered } from '@quorate/api/common/backoff';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { WAL_DIRECTORY } from '@quorate/replica/formats';
 import { DirectoryInUse } from '@quorate/replica/machine';
@@ -141,6 +143,6 @@ function late(cause: DirectoryInUse, timeoutMs: number): QuorateError {
 
 /** Waits after a number of failed attempts, or until the signal is aborted. */
 async function pause(failures: number, signal: AbortSignal): Promise<void> {
-  const pauseMs = Math.min(PAUSE_MS * 2 ** failures, PAUSE_MS_MAX) * (0.5 + Math.random() / 2);
+  const pauseMs = jittered(backoffMs(failures, PAUSE_MS, PAUSE_MS_MAX), Math.random());
   await sleep(pauseMs, undefined, { signal }).catch(() => {});
 }
