@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import { json } from 'node:stream/consumers';
 import type { MemberStatus } from '@quorate/replica';
 import type { PlaygroundMember } from '@quorate/ui/protocol/playground';
-import { HOST } from './network.js';
+import { HOST } from './relay.js';
 import type { Child, Workspace } from './workspace.js';
 
 /** A line of a member's log. Ids are in hexadecimal. */

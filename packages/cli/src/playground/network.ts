@@ -4,8 +4,7 @@
  * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's state demands, and
  * decodes a copy of the messages for the narrator. Queries (tcp/query.ts of replica) name no sender; they carry only addresses, and pass.
  */
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, type Server, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import {
   decodeHello,
   decodePeerMessage,
@@ -19,10 +18,8 @@ import {
 } from '@quorate/replica/formats';
 import { nodePlatform } from '@quorate/replica/machine';
 import type { LinkState } from '@quorate/ui/protocol/playground';
+import { Relay, type Route } from './relay.js';
 
-export const HOST = '127.0.0.1';
-/** A relay stops reading from a connection while it holds this many of its bytes. */
-const HELD_BYTES_MAX = 1024 * 1024;
 const RAFT_FRAMES: ReadonlySet<number | undefined> = new Set(Object.values(RAFT_CODES));
 
 export interface Sent {
@@ -40,22 +37,14 @@ export interface NetworkOptions {
   readonly onDelivered: (sent: Sent) => void;
 }
 
-interface Relay {
-  readonly server: Server;
-  readonly address: string;
-  readonly connections: Set<Connection>;
-}
-
-interface Connection {
+interface Connection extends Route {
   /** The sender's name, once its hello has arrived. */
   from?: string;
-  /** Ends the connection at once. The bytes on their way are lost. */
-  cut(): void;
 }
 
 export class Network {
   readonly #options: NetworkOptions;
-  readonly #relays = new Map<string, Relay>();
+  readonly #relays = new Map<string, Relay<Connection>>();
   readonly #states = new Map<string, LinkState>();
 
   constructor(options: NetworkOptions) {
@@ -64,22 +53,13 @@ export class Network {
 
   /** Opens a member's relay, and resolves with its address. `port` returns the member's own peer port while it has a process. */
   async open(name: string, port: () => number | undefined): Promise<string> {
-    const server = createServer({ noDelay: true });
-    await once(server.listen(0, HOST), 'listening');
-    const relay: Relay = {
-      server,
-      address: `${HOST}:${(server.address() as AddressInfo).port}`,
-      connections: new Set(),
-    };
-    server.on('connection', (socket) => this.#accept(name, relay, socket, port()));
+    const relay = await Relay.open(port, (cut) => this.#connectionTo(name, cut));
     this.#relays.set(name, relay);
     return relay.address;
   }
 
   close(name: string): void {
-    const relay = this.#relays.get(name);
-    relay?.server.close();
-    for (const connection of relay?.connections ?? []) connection.cut();
+    this.#relays.get(name)?.close();
     for (const other of this.#relays.keys()) this.#states.delete(pairOf(name, other));
     this.#relays.delete(name);
   }
@@ -96,43 +76,33 @@ export class Network {
   }
 
   #disconnect(from: string, to: string): void {
-    for (const connection of this.#relays.get(to)?.connections ?? []) if (connection.from === from) connection.cut();
+    this.#relays.get(to)?.cut((connection) => connection.from === from);
   }
 
-  #accept(to: string, { connections }: Relay, socket: Socket, port: number | undefined): void {
-    socket.on('error', () => {});
-    if (port === undefined) {
-      socket.destroy();
-      return;
-    }
-    const member = connect({ host: HOST, port, noDelay: true });
-    const connection: Connection = {
-      cut: () => {
-        socket.destroy();
-        member.destroy();
-      },
-    };
-    connections.add(connection);
-    member.on('error', () => {}).on('close', () => connections.delete(connection));
+  #connectionTo(to: string, cut: () => void): Connection {
     const tap = new Tap();
     const delayMs = (): number => {
       const { from } = connection;
       return this.#options.delaysMs[from !== undefined && this.stateOf(from, to) === 'slow' ? 'slow' : 'normal'];
     };
-    forward(member, socket, () => ({ delayMs: delayMs() }));
-    forward(socket, member, (chunk) => {
-      const messages = tap.read(chunk);
-      const from = this.#nameAt(tap.hello?.address);
-      if (from === undefined) return { delayMs: delayMs() };
-      connection.from = from;
-      if (this.stateOf(from, to) === 'cut') connection.cut();
-      const sent = messages.map((message) => ({ from, to, message, delayMs: delayMs() }));
-      for (const one of sent) this.#options.onSent(one);
-      const onWritten = (): void => {
-        for (const one of sent) this.#options.onDelivered(one);
-      };
-      return { delayMs: delayMs(), onWritten };
-    });
+    const delay = (): Promise<void> => sleep(delayMs(), undefined, { ref: false });
+    const connection: Connection = {
+      back: () => ({ due: delay() }),
+      onward: (chunk) => {
+        const messages = tap.read(chunk);
+        const from = this.#nameAt(tap.hello?.address);
+        if (from === undefined) return { due: delay() };
+        connection.from = from;
+        if (this.stateOf(from, to) === 'cut') cut();
+        const sent = messages.map((message) => ({ from, to, message, delayMs: delayMs() }));
+        for (const one of sent) this.#options.onSent(one);
+        const onWritten = (): void => {
+          for (const one of sent) this.#options.onDelivered(one);
+        };
+        return { due: delay(), onWritten };
+      },
+    };
+    return connection;
   }
 
   #nameAt(address: string | undefined): string | undefined {
@@ -143,38 +113,6 @@ export class Network {
 
 function pairOf(one: string, other: string): string {
   return one < other ? `${one} ${other}` : `${other} ${one}`;
-}
-
-/** Copies chunks in order, each after the delay that `plan` gives it. The target closes after the source's last chunk. */
-function forward(
-  source: Socket,
-  target: Socket,
-  plan: (chunk: Buffer) => { readonly delayMs: number; readonly onWritten?: () => void },
-): void {
-  let heldBytes = 0;
-  let previous: Promise<unknown> = Promise.resolve();
-  source.on('data', (chunk: Buffer) => {
-    let planned: ReturnType<typeof plan>;
-    try {
-      planned = plan(chunk);
-    } catch {
-      // The bytes are not a member's. The member would close the connection too.
-      source.destroy();
-      return;
-    }
-    heldBytes += chunk.length;
-    if (heldBytes > HELD_BYTES_MAX) source.pause();
-    const due = new Promise((resolve) => setTimeout(resolve, planned.delayMs).unref());
-    previous = Promise.all([previous, due]).then(() => {
-      if (!target.writable) return;
-      planned.onWritten?.();
-      target.write(chunk, () => {
-        heldBytes -= chunk.length;
-        if (heldBytes <= HELD_BYTES_MAX) source.resume();
-      });
-    });
-  });
-  source.on('close', () => void previous.then(() => target.destroy()));
 }
 
 /** Decodes what the dialling side of a connection sends. */

@@ -1,0 +1,100 @@
+/** A TCP relay in front of a member's peer port. Its owner decides when each chunk passes: the playground's network, or a benchmark. */
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+
+export const HOST = '127.0.0.1';
+/** A relay stops reading from a connection while it holds this many of its bytes. */
+const HELD_BYTES_MAX = 1024 * 1024;
+
+/** A chunk passes once `due` has resolved, and after all earlier chunks. */
+export interface Passage {
+  readonly due: Promise<unknown> | undefined;
+  readonly onWritten?: () => void;
+}
+
+/** The owner's rules for one connection. */
+export interface Route {
+  /** Takes a chunk for the member. An error ends the connection. */
+  onward(chunk: Buffer): Passage;
+  back(): Passage;
+  /** Holds back the news that one side has closed. */
+  closing?(): Promise<unknown> | undefined;
+}
+
+export class Relay<Rules extends Route = Route> {
+  readonly #server = createServer({ noDelay: true });
+  readonly #cuts = new Map<Rules, () => void>();
+  #address = '';
+
+  /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and loses the bytes on their way. */
+  static async open<Rules extends Route>(
+    port: () => number | undefined,
+    routeOf: (cut: () => void) => Rules,
+  ): Promise<Relay<Rules>> {
+    const relay = new Relay<Rules>();
+    const server = relay.#server.on('connection', (socket) => relay.#accept(socket, port(), routeOf));
+    await once(server.listen(0, HOST), 'listening');
+    relay.#address = `${HOST}:${(server.address() as AddressInfo).port}`;
+    return relay;
+  }
+
+  get address(): string {
+    return this.#address;
+  }
+
+  cut(isMeant: (route: Rules) => boolean): void {
+    for (const [route, cut] of this.#cuts) if (isMeant(route)) cut();
+  }
+
+  close(): void {
+    this.#server.close();
+    this.cut(() => true);
+  }
+
+  #accept(socket: Socket, port: number | undefined, routeOf: (cut: () => void) => Rules): void {
+    socket.on('error', () => {});
+    if (port === undefined) {
+      socket.destroy();
+      return;
+    }
+    const member = connect({ host: HOST, port, noDelay: true });
+    const cut = (): void => {
+      socket.destroy();
+      member.destroy();
+    };
+    const route = routeOf(cut);
+    this.#cuts.set(route, cut);
+    const forget = (): void => void (socket.closed && member.closed && this.#cuts.delete(route));
+    socket.on('close', forget);
+    member.on('error', () => {}).on('close', forget);
+    forward(member, socket, route, () => route.back());
+    forward(socket, member, route, (chunk) => route.onward(chunk));
+  }
+}
+
+/** Copies chunks in order. The target closes after the source's last chunk. */
+function forward(source: Socket, target: Socket, route: Route, plan: (chunk: Buffer) => Passage): void {
+  let heldBytes = 0;
+  let previous: Promise<unknown> = Promise.resolve();
+  source.on('data', (chunk: Buffer) => {
+    let planned: Passage;
+    try {
+      planned = plan(chunk);
+    } catch {
+      // The bytes are not a member's. The member would close the connection too.
+      source.destroy();
+      return;
+    }
+    heldBytes += chunk.length;
+    if (heldBytes > HELD_BYTES_MAX) source.pause();
+    previous = Promise.all([previous, planned.due]).then(() => {
+      if (!target.writable) return;
+      planned.onWritten?.();
+      target.write(chunk, () => {
+        heldBytes -= chunk.length;
+        if (heldBytes <= HELD_BYTES_MAX) source.resume();
+      });
+    });
+  });
+  source.on('close', () => void Promise.all([previous, route.closing?.()]).then(() => target.destroy()));
+}
