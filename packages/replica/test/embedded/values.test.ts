@@ -12,7 +12,7 @@ const folders: string[] = [];
 async function openMember(dir?: string): Promise<Member> {
   const at = dir ?? mkdtempSync(path.join(tmpdir(), 'quorate-values-'));
   if (dir === undefined) folders.push(at);
-  return await open({ dir: at, heartbeatMs: 10, electionMs: 50 });
+  return await open({ dir: at, heartbeatMs: 10, electionMs: 600 });
 }
 
 after(() => {

@@ -23,7 +23,7 @@ const folders: string[] = [];
 async function openMember(options: Partial<Parameters<typeof open>[0]> = {}): Promise<Member> {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-door-'));
   folders.push(dir);
-  return await open({ dir, heartbeatMs: 10, electionMs: 50, ...options });
+  return await open({ dir, heartbeatMs: 10, electionMs: STEADY_ELECTION_MS, ...options });
 }
 
 after(() => {

@@ -164,7 +164,7 @@ describe('a cluster of one', () => {
   });
 
   it('compacts history beyond its limit', async () => {
-    await withMember({ dir: folder(), historyBytesMax: 20_000, heartbeatMs: 10, electionMs: 50 }, async (member) => {
+    await withMember({ dir: folder(), historyBytesMax: 20_000, heartbeatMs: 10, electionMs: 600 }, async (member) => {
       const value = Buffer.alloc(200, 1);
       for (let i = 0; i < 500; i++) await member.kv.put('key', value);
       await waitUntil(() => member.cluster.status().compactRevision > 0);
