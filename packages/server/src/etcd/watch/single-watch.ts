@@ -78,7 +78,9 @@ const IDENTITIES = new WeakMap<AuthState, symbol>();
 
 /** A quiet watch must not keep an old copy of all users and roles. Their revision would not do, because turning users on leaves it as it is. */
 function identityOf(auth: AuthState): symbol {
-  const identity = IDENTITIES.get(auth) ?? Symbol('users and roles');
+  const known = IDENTITIES.get(auth);
+  if (known !== undefined) return known;
+  const identity = Symbol('users and roles');
   IDENTITIES.set(auth, identity);
   return identity;
 }
