@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
+import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions, ClientStore } from '../src/index.js';
+import { tryOnce } from '../src/try-once.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, refuse, succeed } from './fake-server.js';
 
@@ -24,6 +26,20 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     const client = clientOf(t, server, { backoffMs: 1 });
     await client.kv.put('a', '1');
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
+  });
+
+  test('the try-once mode repeats neither a read nor a write that was refused', async (t) => {
+    const { Put, Range } = SERVICES['etcdserverpb.KV'];
+    const paths: string[] = [];
+    const server = await fakeServer((stream, path) => {
+      paths.push(path);
+      refuse(stream, 14, 'etcdserver: no leader');
+    });
+    t.after(() => server.stop());
+    const [options, request] = [{ endpoints: [server.endpoint], backoffMs: 1 }, { key: Buffer.from('a') }];
+    await assert.rejects(tryOnce(options, Range, request, {}), { etcdName: 'NoLeader' });
+    await assert.rejects(tryOnce(options, Put, request, {}), { etcdName: 'NoLeader', outcome: 'rejected' });
+    assert.deepEqual(paths, [Range.path, Put.path]);
   });
 
   test('a request that is too large for a proxy is invalid, and is sent once', async (t) => {

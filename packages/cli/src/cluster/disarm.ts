@@ -1,7 +1,7 @@
 /** `quorate disarm`: ends the alarm CORRUPT. The alarm NOSPACE needs no command, because it ends once the store has room. */
 import { SERVICES } from '@quorate/proto';
 import { print } from '../common/io.js';
-import { callOnce } from '../connection/client.js';
+import { callOnce } from '../connection/call-once.js';
 import type { Context } from '../connection/client-command.js';
 
 const { Alarm } = SERVICES['etcdserverpb.Maintenance'];

@@ -6,7 +6,7 @@ import { messageOf } from '@quorate/api/common/errors';
 import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { callOnce } from '../connection/client.js';
+import { callOnce } from '../connection/call-once.js';
 import type { Context } from '../connection/client-command.js';
 import { revisionOf } from './past.js';
 import type { PastOptions } from './past-options.js';

@@ -182,6 +182,7 @@ testModes(
     assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
     const alone = await quorate(['put', 'a', 'b', '-e', address]);
     assert.equal(alone.code, 4);
+    assert.deepEqual(await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address]), alone);
     assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
     assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
   },

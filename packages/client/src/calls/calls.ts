@@ -62,6 +62,7 @@ export class Calls {
   hasMetVoter = false;
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
+  readonly #triesOnce: boolean;
   readonly #tokens: Tokens;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
@@ -69,11 +70,12 @@ export class Calls {
   /** The request for a token needs no place. */
   readonly #admission: Admission;
 
-  constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
+  constructor({ origins, security, auth, settings, triesOnce = false }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
     this.#admission = new Admission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
+    this.#triesOnce = triesOnce;
     this.#tokens = new Tokens(
       auth === undefined
         ? undefined
@@ -264,6 +266,7 @@ export class Calls {
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
     // The refusal of a ticket is no news for the caller, so it does not become the call's last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
+    if (this.#triesOnce) throw clientFailure;
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
