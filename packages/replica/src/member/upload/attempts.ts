@@ -4,6 +4,7 @@
  * The archive's retry policy repeats each request that finds the bucket unavailable, and never gives up here. That leaves the errors that
  * need an operator, such as a missing permission, after which a whole step begins again.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import { type Archive, overdue, pauseAfter } from '@quorate/archive';
 import type { Clock, EventLoop } from '../../seams/index.js';
 import type { UploadLimits } from './limits.js';
@@ -11,10 +12,6 @@ import type { UploadLimits } from './limits.js';
 const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, doubtMs: Number.POSITIVE_INFINITY };
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
-
-export function reasonOf(error: unknown): string {
-  return error instanceof Error ? error.message : String(error);
-}
 
 function nothing(): void {}
 
@@ -72,7 +69,7 @@ export class Attempts {
           return await this.#run(step);
         } catch (error) {
           if (this.hasEnded) throw error;
-          this.#note(key, reasonOf(error));
+          this.#note(key, messageOf(error));
         }
         await this.sleep(pauseAfter(failures, this.#limits));
       }
@@ -203,7 +200,7 @@ export class Tasks {
     } catch (error) {
       if (this.#attempts.hasEnded) return;
       counts.errors += 1;
-      this.fault = reasonOf(error);
+      this.fault = messageOf(error);
       this.#context.changed();
       await this.#attempts.sleep(limits.retryMsMax).catch(() => {});
       this.fault = undefined;

@@ -1,11 +1,11 @@
 /** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
+import { messageOf } from '@quorate/api/common/errors';
 import { openArchive } from '@quorate/archive';
 import type { Driver } from '../../core/driver.js';
 import type { Replica } from '../../core/replica.js';
 import type { Tracer } from '../../seams/index.js';
 import { invalidArgument } from '../arguments/kinds.js';
 import type { BackupOptions } from '../interface/backup.js';
-import { reasonOf } from './attempts.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
 import { UPLOAD_LIMITS } from './limits.js';
@@ -30,7 +30,7 @@ export async function prepareBackup(
     return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
   };
   const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
-    throw invalidArgument(`backup: ${reasonOf(error)}`);
+    throw invalidArgument(`backup: ${messageOf(error)}`);
   });
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
   return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) => {

@@ -12,6 +12,7 @@
  * Nothing here needs the member to be the only leader. Every uploaded entry is committed, and every file has the leadership's own `writer` in
  * its name, so the files of a deposed leader merely overlap those of its successor.
  */
+import { messageOf } from '@quorate/api/common/errors';
 import {
   ArchiveError,
   applyRetention,
@@ -34,7 +35,7 @@ import {
 } from '@quorate/archive';
 import { parsing } from '../../rebuild/read-full.js';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
-import { Attempts, reasonOf, Tasks } from './attempts.js';
+import { Attempts, Tasks } from './attempts.js';
 import { doneOf, firstPart, isStored, type Link, lastLink } from './chain.js';
 import type { LeaderContext, MemberContext } from './context.js';
 import { Doubts } from './doubts.js';
@@ -615,7 +616,7 @@ export class Uploader {
     } catch (error) {
       if (error instanceof ArchiveError && error.kind === 'fork') return await this.#branch(record);
       // The next survey tries again. A bucket that is locked against deletions is no fault.
-      this.#warnings.set('prune', `old files were not deleted: ${reasonOf(error)}`);
+      this.#warnings.set('prune', `old files were not deleted: ${messageOf(error)}`);
     }
   }
 }
