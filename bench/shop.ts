@@ -3,8 +3,9 @@
  *
  *     node bench/dist/shop.js [--minutes 20] [--customers 64]
  *
- * Exits with 1 if a call has failed, or if a figure's peak in the last third of the run is over a fifth above its peak in the middle third.
- * Steady growth would put it half above. The members' figures are those of the largest member.
+ * Exits with 1 if a call has failed, or if a figure's peak in the last third of the run is over a fifth above its peak before. Steady growth
+ * would put it half above. A shorter stretch makes a poor baseline, because the figures follow the rate, which varies with the machine.
+ * The members' figures are those of the largest member.
  */
 import { readdirSync, statSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
@@ -75,9 +76,9 @@ function print(cells: readonly (string | number)[]): void {
 /** Returns a line for each figure that has not levelled off. */
 function growthIn(lines: readonly Sample[]): readonly string[] {
   const third = Math.floor(lines.length / 3);
-  const [middle, last] = [peakOf(lines.slice(-2 * third, -third)), peakOf(lines.slice(-third))];
-  return FIGURES.filter((figure) => !(last[figure] <= GROWTH_MAX * middle[figure])).map(
-    (figure) => `${figure} does not level off: ${middle[figure].toFixed(0)}, then ${last[figure].toFixed(0)}`,
+  const [before, last] = [peakOf(lines.slice(0, -third)), peakOf(lines.slice(-third))];
+  return FIGURES.filter((figure) => !(last[figure] <= GROWTH_MAX * before[figure])).map(
+    (figure) => `${figure} does not level off: ${before[figure].toFixed(0)}, then ${last[figure].toFixed(0)}`,
   );
 }
 
