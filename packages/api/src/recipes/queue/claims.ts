@@ -102,15 +102,18 @@ export class Claims {
   }
 
   /**
-   * Like finish(), with the handler's writes, which get no reserve. Rejects if the store refuses them, or if one of their conditions is
+   * Like finish(), with the handler's writes, whose puts get no reserve. Rejects if the store refuses them, or if one of their conditions is
    * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
-  async finishWith(done: Claim, job: StoredJob, { conditions, operations }: Effects): Promise<boolean> {
+  async finishWith(done: Claim, job: StoredJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
+    const compare = this.#isUntouched(done);
     const write = (lease: bigint): Promise<TxnResult> => {
       const success = [op.txn(conditions, [...operations, ...this.#finishing(done, job, lease)])];
-      return BasicStore.writesOf(this.#store).run({ compare: this.#isUntouched(done), success, failure: [] }, {});
+      if (!mayNeedSpace) return commit(this.#store, compare, success);
+      return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
     };
-    const written = await this.#recording(done, () => this.#remembering([{ job }], write), isPassing);
+    const mayPass = mayNeedSpace ? isPassing : isPassingSomeDay;
+    const written = await this.#recording(done, () => this.#remembering([{ job }], write), mayPass);
     const [inner] = written?.results ?? [];
     if (inner?.kind !== 'txn') return written === undefined;
     if (inner.succeeded) return true;

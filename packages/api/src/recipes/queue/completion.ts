@@ -35,6 +35,10 @@ export class Effects implements Completion {
     return this.conditions.length + this.operations.length === 0;
   }
 
+  get mayNeedSpace(): boolean {
+    return this.operations.some(hasPut);
+  }
+
   /** Refuses further writes, which would be dropped in silence. Call it when the handler has ended. */
   close(): void {
     this.#isClosed = true;
@@ -43,4 +47,8 @@ export class Effects implements Completion {
   #checkOpen(): void {
     if (this.#isClosed) throw invalid("the handler has ended; add to a job's completion before the handler returns");
   }
+}
+
+function hasPut({ requestPut, requestTxn }: Operation): boolean {
+  return requestPut !== undefined || [...(requestTxn?.success ?? []), ...(requestTxn?.failure ?? [])].some(hasPut);
 }

@@ -119,12 +119,13 @@ test('addMany() keeps to a lower limit of operations, and names its progress if 
   assert.equal((await queue.counts()).waiting, 60);
 });
 
-test("a completion's writes fail in a full store, and leave the reserve to the other jobs", async (t) => {
+test("a completion's puts fail in a full store, and leave the reserve to the other jobs", async (t) => {
   const opened = await openMember('plain', { quotaBytes: 2 ** 21 });
   t.after(() => opened.close());
   const { store } = opened;
   const queue = store.queue('q', { attempts: 1 });
-  await queue.addMany(['effect', 'plain'].map((id) => ({ value: 0, id })));
+  await queue.addMany(['effect', 'plain', 'cleaning'].map((id) => ({ value: 0, id })));
+  await store.kv.put('small', '');
   await assert.rejects(
     async () => {
       for (let key = 0; ; key += 1) await store.kv.put(`full/${key}`, 'x'.repeat(500_000));
@@ -132,9 +133,16 @@ test("a completion's writes fail in a full store, and leave the reserve to the o
     { kind: 'no-space' },
   );
   const kinds: string[] = [];
-  void queue.work(({ id }, { completion }) => id === 'effect' && completion.do(op.put('effect', '')), {
+  const writes: Record<string, Operation[]> = {
+    effect: [op.txn([when.absent('full/0')], [], [op.put('effect', '')])],
+    cleaning: [op.delete('small')],
+  };
+  void queue.work(({ id }, { completion }) => completion.do(...(writes[id] ?? [])), {
     onFailure: (error) => kinds.push((error as StoreError).kind),
   });
   await waitUntil(async () => (await queue.get('plain')) === undefined, 'the plain job is done');
-  assert.deepEqual([kinds, await store.kv.get('effect')], [['no-space'], undefined]);
+  assert.deepEqual(
+    [kinds, await store.kv.get('effect'), await store.kv.get('small')],
+    [['no-space'], undefined, undefined],
+  );
 });
