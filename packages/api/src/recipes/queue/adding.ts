@@ -9,7 +9,7 @@ import type { Transaction } from '../../store/writes.js';
 import { firstOf } from '../results.js';
 import { type Certain, certain } from '../retry.js';
 import { type QueueKeys, unparsedJobIn } from './keys.js';
-import { Receipts, whileKept } from './receipts.js';
+import { isIdFree, Receipts, whileKept } from './receipts.js';
 import { register } from './registry.js';
 
 /** A job that is ready to be written. */
@@ -40,7 +40,7 @@ export function newToken(store: BasicStore): string {
 
 /** Returns the conditions under which no job has had this id lately. */
 export function isUnused(keys: QueueKeys, id: string): readonly Condition[] {
-  return [...homesOf(keys, id), keys.receipt(id)].map((key) => when.absent(key));
+  return [...homesOf(keys, id).map((key) => when.absent(key)), isIdFree(keys.receipt(id))];
 }
 
 function homesOf(keys: QueueKeys, id: string): readonly string[] {

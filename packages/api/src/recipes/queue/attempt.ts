@@ -6,6 +6,7 @@ import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
 import type { BasicStore } from '../../store/basic-store.js';
+import { type Fence, OWN_FENCE } from '../../store/writes.js';
 import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
@@ -35,6 +36,8 @@ export class Attempt<Type> {
   #hasStarted = false;
   /** Set once the time limit has passed. */
   #timeout: StoreError | undefined;
+  /** The job as the handler has it. */
+  #given: Fence | undefined;
 
   constructor(place: Workplace<Type>, claim: Claim) {
     this.#place = place;
@@ -85,6 +88,7 @@ export class Attempt<Type> {
       const stopTimer = store.clock.after(timeoutMs, () => {
         this.#timeout = new StoreError('timeout', 'rejected', `the job has exceeded its time limit of ${timeoutMs} ms`);
         reject(this.#timeout);
+        if (this.#given !== undefined) revoke(this.#given);
         this.#ends?.abort(this.#timeout);
         this.#ends?.end();
       });
@@ -118,6 +122,7 @@ export class Attempt<Type> {
     Object.defineProperty(context, 'completion', { enumerable: false });
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
+      this.#given = given;
       await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
       return completion;
     } finally {
@@ -145,4 +150,9 @@ export class Attempt<Type> {
     const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
     await tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed));
   }
+}
+
+/** Gives a job a fence that no claim matches. The claim itself lasts until the failure is recorded, which an outage can delay. */
+function revoke(job: Fence): void {
+  Reflect.defineProperty(job, OWN_FENCE, { value: { key: job.key, revision: Number.MAX_SAFE_INTEGER } });
 }

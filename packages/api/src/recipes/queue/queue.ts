@@ -14,7 +14,7 @@ import { StoreError } from '../../common/errors.js';
 import { Gatherer, mayShare } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
 import { showCallers } from '../../common/stacks.js';
-import type { Operation } from '../../store/backend.js';
+import type { Operation, TxnResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
@@ -50,7 +50,7 @@ import {
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
-import { Receipts } from './receipts.js';
+import { freeingId, Receipts } from './receipts.js';
 import { queueBelow, register, unregistering } from './registry.js';
 import { work } from './worker.js';
 
@@ -141,8 +141,8 @@ export class Queue<Type> {
   }
 
   /**
-   * Adds any number of jobs, and returns one result for each. All jobs are checked first, and then written in transactions of up to 100.
-   * If a later transaction fails, the error has the outcome `unknown` and says how many jobs are in the queue.
+   * Adds any number of jobs, and returns one result for each. All values and options are checked first. The store checks a job's size when
+   * it is written, in a transaction of up to 100. If a later one fails, the error has the outcome `unknown` and says how many jobs are in the queue.
    */
   async addMany(jobs: readonly NewJob<Type>[], options?: CallOptions): Promise<readonly AddResult[]> {
     const call = checks.optionsOf('addMany', options, CALL);
@@ -244,11 +244,13 @@ export class Queue<Type> {
     const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
-    deletions.push(
-      op.delete(keys.receipt(id)),
-      ...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority),
-    );
-    const { results } = await commit(this.#store, [], deletions, [], left());
+    deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
+    const write = (last: Operation): Promise<TxnResult> => commit(this.#store, [], [...deletions, last], [], left());
+    const { results } = await write(freeingId(keys.receipt(id))).catch((error: unknown) => {
+      // A store without any reserve takes only deletions, and no repetition of add() either.
+      if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
+      return write(op.delete(keys.receipt(id)));
+    });
     return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
   }
 

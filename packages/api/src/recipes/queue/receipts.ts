@@ -2,13 +2,16 @@
  * A *receipt* is a key that a producer writes together with jobs whose ids are random. If the response is lost, the receipt keeps a
  * repetition from adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the receipt. A job with
  * a random id thus leaves no key behind, however many jobs there are.
+ *
+ * remove() must free a job's id, but a repetition may still be on its way. It therefore writes the receipt a second time: version 1 stops
+ * every write of the id, and a later version only the repetition.
  */
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
-import type { Operation, OperationResult } from '../../store/backend.js';
+import type { Condition, Operation, OperationResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { Period } from '../../store/memory.js';
-import { op } from '../../store/operations.js';
+import { op, when } from '../../store/operations.js';
 import { firstOf } from '../results.js';
 
 /** Shortest life in milliseconds of a receipt that is not deleted. The longest is twice as long. */
@@ -25,6 +28,16 @@ export function whileKept(store: BasicStore): (bounds: Bounds) => Bounds {
     if (period.isOver) throw new StoreError('timeout', 'rejected', 'it is too late to repeat the write');
     return { ...bounds, deadlineMs: Math.min(bounds.deadlineMs ?? KEPT_MS, KEPT_MS) };
   };
+}
+
+/** Returns the condition that a receipt does not keep callers from using its job's id. */
+export function isIdFree(receipt: string): Condition {
+  return when.version(receipt, '!=', 1);
+}
+
+/** Returns the operation that lets callers use the id of a receipt's job again. */
+export function freeingId(receipt: string): Operation {
+  return op.txn([when.version(receipt, '=', 1)], [op.put(receipt, '', { keepLease: true })]);
 }
 
 /** The receipts that one store writes for one queue, during one period. */

@@ -271,3 +271,40 @@ test('the repetition of a shared write adds nothing, even if its first job was r
   await store.clock.advance(1_000);
   assert.deepEqual(runs, [-1, 0, 2]);
 });
+
+test('a repetition brings back no job after a remove(), which frees the id for callers', async (t) => {
+  const store = testStore();
+  const [faults, queue, other] = [faultsOf(t, store), store.queue<string>('q'), store.another().queue<string>('q')];
+  const runs: string[] = [];
+  void other.work(({ value }) => runs.push(value));
+  for (const values of [['a', 'b', 'c'], ['alone']]) {
+    await other.pause();
+    faults.beforeLoss = async () => {
+      const { value: first } = await other.jobs().next();
+      assert.equal(await other.remove(first?.id ?? ''), true);
+      await other.resume();
+      await store.clock.advance(10);
+    };
+    const [removed] = await queue.addMany(values.map((value) => ({ value })));
+    assert.equal((await queue.add('again', { id: removed?.id ?? '' })).added, true);
+    await store.clock.advance(10);
+  }
+  assert.deepEqual(runs, ['b', 'c', 'again', 'again']);
+  await store.clock.advance(601_000);
+  assert.equal((await store.kv.range({ prefix: 'q/.queue/added/' })).count, 0);
+});
+
+test('a handler loses its fence at the time limit, before the store has heard of that', async (t) => {
+  const store = testStore();
+  const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
+  await queue.add(1);
+  let write: unknown;
+  void queue.work(async (job) => {
+    faults.isAway = true;
+    await new Promise<void>((resolve) => void store.clock.after(1_500, resolve));
+    faults.isAway = false;
+    write = await store.kv.put('late', '', { fence: job }).catch((error: StoreError) => error.code);
+  });
+  await store.clock.advance(9_000);
+  assert.deepEqual([write, (await queue.counts()).failed], ['lock-lost', 1]);
+});
