@@ -5,6 +5,11 @@ import { StoreError } from '../common/errors.js';
 /** Matches the errors of etcd, etcd's gateway, an older Quorate and its gateway, and a Quorate cluster in the middle of an upgrade. */
 const UNKNOWN_TO_SERVER =
   /lease is provided|unknown field|change is \d|invalid value for enum field|needs cluster version/;
+/**
+ * Matches the rejections that an upgrade of Quorate ends. They are not remembered, so that all clients change at the same moment: a client
+ * that still used a window in place of a token bucket would double the limit.
+ */
+const UNTIL_UPGRADE = /change is \d|invalid value for enum field|needs cluster version/;
 /** Milliseconds after which an extension that the server has rejected is tried again. The server may have been upgraded by then. */
 const ASK_AGAIN_MS = 60_000;
 
@@ -25,8 +30,7 @@ export class Extension {
       const isUnknown =
         error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
       if (!isUnknown) throw error;
-      // A new cluster raises its version quickly, and another rejection is harmless, so a low version is not remembered.
-      if (!error.message.includes('cluster version')) this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
+      if (!UNTIL_UPGRADE.test(error.message)) this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
       return undefined;
     }
   }

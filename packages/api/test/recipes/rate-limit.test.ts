@@ -1,6 +1,7 @@
 /** Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { Store, StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { openMember, STORES } from '../stores.js';
 
@@ -54,6 +55,18 @@ test('a limit with a long name is not refused while most of the quota is free', 
   const limit = { count: 5_000, perMs: 600_000 };
   await Promise.all(Array.from({ length: 900 }, () => opened.store.rateLimit('a', limit)));
   assert.equal((await opened.store.rateLimit('x'.repeat(900), limit)).allowed, true);
+});
+
+test('a client changes to the bucket as soon as its server is upgraded, and so shares it with new clients', async (t) => {
+  const store = testStore();
+  const backend = Store.backendOf(store);
+  const refusal = new StoreError('invalid-argument', 'invalid', 'etcdserver: change is 5; allowed: SET');
+  t.mock.method(backend, 'txn', () => Promise.reject(refusal), { times: 1 });
+  assert.equal((await store.rateLimit('a', BUCKET)).allowed, true);
+  const allowed: boolean[] = [];
+  for (const client of [store.another(), store.another(), store])
+    allowed.push((await client.rateLimit('a', BUCKET)).allowed);
+  assert.deepEqual(allowed, [true, true, false]);
 });
 
 test('earlier calls count against a count that was lowered or raised', async () => {
