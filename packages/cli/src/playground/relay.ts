@@ -96,5 +96,5 @@ function forward(source: Socket, target: Socket, route: Route, plan: (chunk: Buf
       });
     });
   });
-  source.on('close', () => void Promise.all([previous, route.closing?.()]).then(() => target.destroy()));
+  source.on('close', () => void Promise.all([previous, route.closing?.()]).then(() => target.destroySoon()));
 }

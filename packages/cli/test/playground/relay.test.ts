@@ -1,0 +1,27 @@
+/** Tests the relay between members. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { buffer } from 'node:stream/consumers';
+import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { HOST, Relay } from '../../src/playground/relay.js';
+
+const atOnce = () => ({ due: undefined });
+
+test('a member that pauses gets all that was sent before the sender closed', async (t) => {
+  const member = createServer();
+  await once(member.listen(0, HOST), 'listening');
+  const relay = await Relay.open(
+    () => (member.address() as AddressInfo).port,
+    () => ({ onward: atOnce, back: atOnce }),
+  );
+  t.after(() => [relay.close(), member.close()]);
+  // One of the sizes is a little more than the kernel's buffers take, so that the relay holds the rest when the sender closes.
+  for (let bytes = 2 ** 19; bytes <= 2 ** 23; bytes += 2 ** 19) {
+    connect(Number(relay.address.split(':')[1]), HOST).end(Buffer.alloc(bytes));
+    const [socket] = (await once(member, 'connection')) as [Socket];
+    await sleep(50);
+    assert.equal((await buffer(socket)).length, bytes);
+  }
+});
