@@ -12,6 +12,8 @@ import { failOver, outcomeUnknown, TryNext } from './failover.js';
 
 /** Errors of the JSON gateway itself, which has not passed the request on. */
 const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
+/** Statuses of a proxy that got no response from the member, which may have applied the request. */
+const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
 
 /**
  * Makes one call, at the first endpoint that serves it. The call carries the password, because a token needs a login at a voter with a
@@ -60,8 +62,11 @@ async function callAsJson<Request, Response>(
     // The response did not come from the JSON gateway.
   }
   const { code: grpcCode, message } = failure;
-  if (typeof grpcCode !== 'number' || typeof message !== 'string')
-    throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
+  if (typeof grpcCode !== 'number' || typeof message !== 'string') {
+    if (!PROXY_FAILURES.has(status)) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
+    const outcome = isRepeatable ? 'rejected' : 'unknown';
+    throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
+  }
   if (GATEWAY_REFUSALS.has(message)) throw new TryNext(`${address}: ${message}`);
   // gRPC's codes for a refusal map to the HTTP statuses below 500, apart from those of a canceled or aborted call.
   const isRejected =

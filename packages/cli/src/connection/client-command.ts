@@ -11,6 +11,9 @@ import { DEFAULT_TIMEOUT_MS, endpointsFrom } from './endpoints.js';
 import { sharedEndpoint } from './shared-directory.js';
 import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls-options.js';
 
+/** A timer of more than 24.8 days fires at once, and some commands add to the timeout. */
+const TIMEOUT_MAX_MS = 24 * 86_400_000;
+
 export interface ClientOptions extends TlsFlags, UserFlag {
   readonly endpoint: readonly string[];
   readonly json?: boolean;
@@ -45,7 +48,7 @@ export function clientCommand(parent: Command, name: string, description: string
 
 export function timeoutOption(description: string, defaultMs: number, shown: string): Option {
   return new Option('--timeout <duration>', description)
-    .argParser((value) => parseDuration(value, 1))
+    .argParser((value) => Math.min(parseDuration(value, 1), TIMEOUT_MAX_MS))
     .default(defaultMs, shown);
 }
 

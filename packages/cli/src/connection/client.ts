@@ -15,16 +15,13 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ClientOptions, contextOf, type Reach } from './client-command.js';
 import { type CommandGroup, exitCodeOf } from './exit-codes.js';
 
-/** The longest duration that the client accepts. */
-const TIMEOUT_MAX_MS = 2 ** 31 - 1;
-
 export const NEEDS_SERVER: string =
   'a shared directory serves only keys, leases and watches: this command needs a server';
 
 export function settingsOf({ addresses, tls, credentials, timeoutMs }: Reach): ClientSettings {
   return {
     endpoints: tls === undefined ? addresses : addresses.map((address) => `https://${address}`),
-    callTimeoutMs: Math.min(timeoutMs, TIMEOUT_MAX_MS),
+    callTimeoutMs: timeoutMs,
     ...(tls && { tls }),
     ...(credentials && { auth: credentials }),
   };

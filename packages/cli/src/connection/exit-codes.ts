@@ -20,7 +20,7 @@ const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode |
   ['backup', ['UNAVAILABLE', 'DEADLINE_EXCEEDED'], EXIT.unavailable],
   ['backup', ['any'], EXIT.failed],
   ['http', [404], EXIT.notFound],
-  ['http', [504], 'by kind'],
+  ['http', [502, 504], 'by kind'],
   ['http', ['any'], EXIT.failed],
 ];
 

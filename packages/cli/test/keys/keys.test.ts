@@ -277,6 +277,23 @@ test('another web server is not taken for a member', async (t) => {
   assert.deepEqual([foreign.code, foreign.err], [1, 'quorate: this is not a Quorate member\n']);
 });
 
+test("a proxy's own error leaves a change's outcome open, and sends a read to the next endpoint", async (t) => {
+  const { address } = await runPlainEtcd(t);
+  for (const status of [502, 504]) {
+    const proxy = createServer((_request, response) => response.writeHead(status).end('<h1>no response</h1>'));
+    await once(proxy.listen(0, 'localhost'), 'listening');
+    t.after(() => proxy.close());
+    const flags = ['--timeout', '1000h', '-e', `localhost:${(proxy.address() as AddressInfo).port}`, '-e', address];
+    const lines = ['put a b', 'member remove other', 'get a'];
+    const runs = await Promise.all(lines.map((line) => plainQuorate([...line.split(' '), ...flags])));
+    assert.deepEqual(
+      runs.map(({ code }) => code),
+      [5, 5, 3],
+      JSON.stringify(runs),
+    );
+  }
+});
+
 test('put, get and del work through a proxy that speaks only HTTP/1.1', async (t) => {
   const server = await runPlainEtcd(t);
   await guard(server);
