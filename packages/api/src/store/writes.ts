@@ -92,6 +92,7 @@ export class Writes implements Writer {
   readonly #updates: Updates;
   readonly #memory: Memory;
   readonly #markers = new Markers();
+  readonly #revoked = new Set<string>();
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
@@ -101,7 +102,8 @@ export class Writes implements Writer {
   }
 
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult> {
-    const { fence, once } = options;
+    const { once } = options;
+    const fence = options.fence && this.#unlessRevoked(options.fence);
     const { compare, success, failure } = transaction;
     if (once !== undefined) {
       const left = budget(this.#backend.clock, options);
@@ -119,6 +121,19 @@ export class Writes implements Writer {
   async appliedAt(once: string, operations: readonly Operation[], call: CallOptions): Promise<number | undefined> {
     const { results } = await this.#markers.use(once, operations, (markers) => this.#read(markers, call));
     return markerIn(results)?.createRevision;
+  }
+
+  /** Makes this store's further writes with the fence fail, although its key may still exist. Returns the function that ends this. */
+  revoke(fence: Fence): () => void {
+    const name = nameOf(fence);
+    this.#revoked.add(name);
+    return () => void this.#revoked.delete(name);
+  }
+
+  /** A revoked fence becomes one that no key matches. Its write is still sent, because `once` may know it as applied. */
+  #unlessRevoked(fence: Fence): Fence {
+    const isRevoked = this.#revoked.size > 0 && this.#revoked.has(nameOf(fence));
+    return isRevoked ? { key: fence.key, revision: Number.MAX_SAFE_INTEGER } : fence;
   }
 
   #read(markers: readonly Uint8Array[], call: CallOptions): Promise<TxnResult> {
@@ -177,6 +192,10 @@ interface Once {
 
 function markerIn(results: readonly OperationResult[]): KeyValue | undefined {
   return results.flatMap((result) => (result.kind === 'range' ? result.keyValues : []))[0];
+}
+
+function nameOf({ key, revision }: Fence): string {
+  return `${revision} ${typeof key === 'string' ? key : textOf(key)}`;
 }
 
 function fenceOf({ key, revision }: Fence): readonly Condition[] {

@@ -5,8 +5,7 @@ import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import { type Linked, linked } from '../../common/signals.js';
 import { JOBS } from '../../common/tracing.js';
-import type { BasicStore } from '../../store/basic-store.js';
-import { type Fence, OWN_FENCE } from '../../store/writes.js';
+import { BasicStore } from '../../store/basic-store.js';
 import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
@@ -36,8 +35,7 @@ export class Attempt<Type> {
   #hasStarted = false;
   /** Set once the time limit has passed. */
   #timeout: StoreError | undefined;
-  /** The job as the handler has it. */
-  #given: Fence | undefined;
+  #endRevocation: (() => void) | undefined;
 
   constructor(place: Workplace<Type>, claim: Claim) {
     this.#place = place;
@@ -71,8 +69,12 @@ export class Attempt<Type> {
     // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
     const done = (effects: Effects): Promise<boolean> =>
       effects.isEmpty ? finish().then(() => true) : claims.finishWith(this.claim, job, effects).catch(record);
-    const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
-    if (!isRecorded) await claims.giveBack(this.claim);
+    try {
+      const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
+      if (!isRecorded) await claims.giveBack(this.claim);
+    } finally {
+      this.#endRevocation?.();
+    }
   }
 
   get #isAborted(): boolean {
@@ -88,7 +90,9 @@ export class Attempt<Type> {
       const stopTimer = store.clock.after(timeoutMs, () => {
         this.#timeout = new StoreError('timeout', 'rejected', `the job has exceeded its time limit of ${timeoutMs} ms`);
         reject(this.#timeout);
-        if (this.#given !== undefined) revoke(this.#given);
+        // The claim lasts until the failure is recorded, which an outage can delay.
+        const { entry, revision } = this.claim;
+        this.#endRevocation = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', entry.id), revision });
         this.#ends?.abort(this.#timeout);
         this.#ends?.end();
       });
@@ -122,7 +126,6 @@ export class Attempt<Type> {
     Object.defineProperty(context, 'completion', { enumerable: false });
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
-      this.#given = given;
       await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
       return completion;
     } finally {
@@ -150,9 +153,4 @@ export class Attempt<Type> {
     const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
     await tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed));
   }
-}
-
-/** Gives a job a fence that no claim matches. The claim itself lasts until the failure is recorded, which an outage can delay. */
-function revoke(job: Fence): void {
-  Reflect.defineProperty(job, OWN_FENCE, { value: { key: job.key, revision: Number.MAX_SAFE_INTEGER } });
 }

@@ -299,11 +299,11 @@ test('a handler loses its fence at the time limit, before the store has heard of
   const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
   await queue.add(1);
   let write: unknown;
-  void queue.work(async (job) => {
+  void queue.work(async ({ key, revision }) => {
     faults.isAway = true;
     await new Promise<void>((resolve) => void store.clock.after(1_500, resolve));
     faults.isAway = false;
-    write = await store.kv.put('late', '', { fence: job }).catch((error: StoreError) => error.code);
+    write = await store.kv.put('late', '', { fence: { key, revision } }).catch((error: StoreError) => error.code);
   });
   await store.clock.advance(9_000);
   assert.deepEqual([write, (await queue.counts()).failed], ['lock-lost', 1]);
