@@ -245,11 +245,12 @@ export class Queue<Type> {
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
     deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
-    const write = (last: Operation): Promise<TxnResult> => commit(this.#store, [], [...deletions, last], [], left());
-    const { results } = await write(freeingId(keys.receipt(id))).catch((error: unknown) => {
-      // A store without any reserve takes only deletions, and no repetition of add() either.
+    const write = (operations: readonly Operation[]): Promise<TxnResult> =>
+      commit(this.#store, [], operations, [], left());
+    const { results } = await write([...deletions, freeingId(keys.receipt(id))]).catch((error: unknown) => {
+      // A full store without any reserve takes only deletions. A receipt then keeps the id in use until it expires.
       if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
-      return write(op.delete(keys.receipt(id)));
+      return write(deletions);
     });
     return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
   }
