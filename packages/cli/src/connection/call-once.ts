@@ -8,12 +8,10 @@ import { CliFailure, EXIT } from '../common/io.js';
 import { settingsOf, storeFailure } from './client.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
-import { failOver, outcomeUnknown, TryNext } from './failover.js';
+import { failOver, outcomeUnknown, PROXY_FAILURES, TryNext } from './failover.js';
 
 /** Errors of the JSON gateway itself, which has not passed the request on. */
 const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
-/** Statuses of a proxy that got no response from the member, which may have applied the request. */
-const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
 
 /**
  * Makes one call, at the first endpoint that serves it. The call carries the password, because a token needs a login at a voter with a

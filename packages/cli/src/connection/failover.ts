@@ -7,6 +7,9 @@
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 
+/** Statuses of a proxy that got no response from the member, which may have applied the request. */
+export const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
+
 /** Thrown by an attempt that changed nothing and may succeed at the next endpoint. The message starts with the address. */
 export class TryNext extends Error {}
 

@@ -8,7 +8,7 @@ import { CliFailure } from '../common/io.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 import { exitCodeOf } from './exit-codes.js';
-import { failOver, outcomeUnknown, TryNext } from './failover.js';
+import { failOver, outcomeUnknown, PROXY_FAILURES, TryNext } from './failover.js';
 import { callSecurity } from './tls-options.js';
 
 export interface Call {
@@ -17,7 +17,7 @@ export interface Call {
   readonly body?: unknown;
   /** Whether the request is safe to repeat. Default: true for GET. */
   readonly isRepeatable?: boolean;
-  /** Whether a response with this status sends the request on to the next endpoint. Default: only status 503. */
+  /** Whether a response with this status sends the request on to the next endpoint. Default: 503, and for a GET also 502 and 504. */
   readonly triesNext?: (status: number) => boolean;
 }
 
@@ -40,7 +40,7 @@ export async function ask(
 
 /** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
 export function request(reach: Reach, call: Call): Promise<ClientResponse> {
-  const { triesNext = (status) => status === 503 } = call;
+  const { triesNext = (status) => status === 503 || (call.method === 'GET' && PROXY_FAILURES.has(status)) } = call;
   return failOver(reach.addresses, async (address) => {
     const response = await attempt(reach, address, call);
     if (triesNext(response.status)) throw new TryNext(`${address}: ${errorTextOf(response)}`);

@@ -284,11 +284,11 @@ test("a proxy's own error leaves a change's outcome open, and sends a read to th
     await once(proxy.listen(0, 'localhost'), 'listening');
     t.after(() => proxy.close());
     const flags = ['--timeout', '1000h', '-e', `localhost:${(proxy.address() as AddressInfo).port}`, '-e', address];
-    const lines = ['put a b', 'member remove other', 'get a'];
+    const lines = ['put a b', 'member remove other', 'get a', 'member list'];
     const runs = await Promise.all(lines.map((line) => plainQuorate([...line.split(' '), ...flags])));
     assert.deepEqual(
       runs.map(({ code }) => code),
-      [5, 5, 3],
+      [5, 5, 3, 0],
       JSON.stringify(runs),
     );
   }
