@@ -106,7 +106,8 @@ $(GENERATED:.ts=.%): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages
 	@$(BIN)/tsc -b packages/proto/generator
 	@node packages/proto/dist/generator/main.js
 
+# npm would warn that a library of the tests asks for Node.js 22, although it works on 20.
 $(NPM_STAMP): $(MANIFESTS)
 	@node -e 'const [a, b] = process.versions.node.split(".").map(Number); if (a < 20 || a === 21 || (a === 20 && b < 19) || (a === 22 && b < 2)) { console.error("Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is " + process.version); process.exit(1); }'
-	npm ci --no-fund --no-audit --ignore-scripts
+	npm ci --no-fund --no-audit --ignore-scripts --loglevel=error
 	@touch $@
