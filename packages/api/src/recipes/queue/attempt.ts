@@ -69,12 +69,13 @@ export class Attempt<Type> {
     // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
     const done = (effects: Effects): Promise<boolean> =>
       effects.isEmpty ? finish().then(() => true) : claims.finishWith(this.claim, job, effects).catch(record);
-    try {
-      const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
-      if (!isRecorded) await claims.giveBack(this.claim);
-    } finally {
-      this.#endRevocation?.();
-    }
+    const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
+    if (!isRecorded) await claims.giveBack(this.claim);
+  }
+
+  /** Call this when the claim has ended. */
+  end(): void {
+    this.#endRevocation?.();
   }
 
   get #isAborted(): boolean {

@@ -306,6 +306,7 @@ class Worker<Type> implements Neighbour {
     } catch (error) {
       await this.#drop(claim, error);
     } finally {
+      this.#attempts.get(entry)?.end();
       this.#attempts.delete(entry);
     }
   }

@@ -6,6 +6,7 @@ import { testStore } from '@quorate/replica/test-store';
 
 const LOST = new StoreError('unavailable', 'unknown', 'the connection was lost');
 const AWAY = new StoreError('unavailable', 'rejected', 'no endpoint can be reached');
+const DENIED = new StoreError('permission-denied', 'rejected', 'permission denied');
 
 /** Lets a test lose the response to the store's next transaction, and make transactions fail. */
 function faultsOf(t: TestContext, store: Store): { isAway: boolean; beforeLoss: (() => unknown) | undefined } {
@@ -294,17 +295,21 @@ test('a repetition brings back no job after a remove(), which frees the id for c
   assert.equal((await store.kv.range({ prefix: 'q/.queue/added/' })).count, 0);
 });
 
-test('a handler loses its fence at the time limit, before the store has heard of that', async (t) => {
-  const store = testStore();
-  const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
-  await queue.add(1);
-  let write: unknown;
-  void queue.work(async ({ key, revision }) => {
-    faults.isAway = true;
-    await new Promise<void>((resolve) => void store.clock.after(1_500, resolve));
-    faults.isAway = false;
-    write = await store.kv.put('late', '', { fence: { key, revision } }).catch((error: StoreError) => error.code);
+for (const isDenied of [false, true]) {
+  test(`a handler loses its fence at the time limit, while its failure ${isDenied ? 'cannot be' : 'is not yet'} recorded`, async (t) => {
+    const store = testStore();
+    const [faults, queue] = [faultsOf(t, store), store.queue('q', { timeoutMs: 200, attempts: 1 })];
+    t.mock.method(process, 'emitWarning', () => {});
+    await queue.add(1);
+    let write: unknown;
+    void queue.work(async ({ key, revision }) => {
+      faults.isAway = true;
+      if (isDenied) t.mock.method(Store.backendOf(store), 'txn', () => Promise.reject(DENIED), { times: 1 });
+      await new Promise<void>((resolve) => void store.clock.after(1_500, resolve));
+      faults.isAway = false;
+      write = await store.kv.put('late', '', { fence: { key, revision } }).catch((error: StoreError) => error.code);
+    });
+    await store.clock.advance(9_000);
+    assert.deepEqual([write, (await queue.counts()).failed], ['lock-lost', isDenied ? 0 : 1]);
   });
-  await store.clock.advance(9_000);
-  assert.deepEqual([write, (await queue.counts()).failed], ['lock-lost', 1]);
-});
+}
