@@ -17,6 +17,8 @@ import { ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit'
 import { APP_USER, CENTURY_MS, type Expected, momentOf, ROOT_USER } from '@quorate/testkit/releases/state';
 
 const HOUR_MS = 3_600_000;
+/** A member stores its backup's URL, so the URL names the cluster's folder without a path of this machine. It works on Linux only. */
+const BACKUP_URL = 'file:///proc/self/cwd/backup';
 
 /** Writes each kind of data below `app/NAME/`, and adds a role and a user of that name. */
 async function fill(root: ClientStore, app: ClientStore, name: string): Promise<void> {
@@ -80,10 +82,9 @@ async function write(cluster: ProcessCluster, open: typeof connect, keyFile: str
     }, 'a snapshot has the keys');
     await member.kill('SIGTERM');
 
-    const url = pathToFileURL(path.join(cluster.folder, 'backup')).href;
     await start(
       'QUORATE_SNAPSHOT_LOG_BYTES=1000000',
-      `QUORATE_BACKUP_URL=${url}`,
+      `QUORATE_BACKUP_URL=${BACKUP_URL}`,
       `QUORATE_BACKUP_KEY_FILE=${keyFile}`,
     );
     const uploaded = (): Promise<boolean> =>
