@@ -2,9 +2,8 @@
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 
-/** Matches the errors of etcd, etcd's gateway, an older Quorate and its gateway, and a Quorate cluster in the middle of an upgrade. */
-const UNKNOWN_TO_SERVER =
-  /lease is provided|unknown field|change is \d|invalid value for enum field|needs cluster version/;
+/** Matches the rejections of a server without any extension, such as etcd, and of its gateway. */
+const WITHOUT_EXTENSIONS = /lease is provided|unknown field/;
 /**
  * Matches the rejections that an upgrade of Quorate ends. They are not remembered, so that all clients change at the same moment: a client
  * that still used a window in place of a token bucket would double the limit.
@@ -27,10 +26,10 @@ export class Extension {
     try {
       return await send();
     } catch (error) {
-      const isUnknown =
-        error instanceof StoreError && error.outcome !== 'unknown' && UNKNOWN_TO_SERVER.test(error.message);
-      if (!isUnknown) throw error;
-      if (!UNTIL_UPGRADE.test(error.message)) this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
+      if (!(error instanceof StoreError) || error.outcome === 'unknown') throw error;
+      if (UNTIL_UPGRADE.test(error.message)) return undefined;
+      if (!WITHOUT_EXTENSIONS.test(error.message)) throw error;
+      this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
       return undefined;
     }
   }
