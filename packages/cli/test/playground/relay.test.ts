@@ -21,6 +21,7 @@ test('a member that pauses gets all that was sent before the sender closed', asy
   for (let bytes = 2 ** 19; bytes <= 2 ** 23; bytes += 2 ** 19) {
     connect(Number(relay.address.split(':')[1]), HOST).end(Buffer.alloc(bytes));
     const [socket] = (await once(member, 'connection')) as [Socket];
+    // The member's pause is the fault under test. Its length can hide a loss, but cannot fail the test.
     await sleep(50);
     assert.equal((await buffer(socket)).length, bytes);
   }
