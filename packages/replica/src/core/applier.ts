@@ -82,6 +82,7 @@ export class Applier {
     work.end();
     raft.applied(state.appliedIndex);
     if (at < entries.length) raft.core.log.takeBackUnapplied();
+    requests.reachedTerm(state.appliedTerm);
     requests.release(state.appliedIndex);
     return at;
   }

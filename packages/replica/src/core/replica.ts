@@ -500,6 +500,7 @@ export class Replica implements NetworkInput {
     this.#state = arrived.state;
     this.window.reset();
     this.#requests.skippedTo(index);
+    this.#requests.reachedTerm(this.#state.appliedTerm);
     this.#requests.release(index);
     this.time.follow(this.#state.store.timeMs, false);
     this.watches.replaced();

@@ -7,7 +7,8 @@
  *   delayed     answered, but this member has not yet applied the entry that the response depends on
  *
  * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching property guarantees
- * that it can never commit, so the request had no effect and returns to `waiting`.
+ * that it can never commit, so the request had no effect and returns to `waiting`. The same holds once an entry of a later term is applied
+ * before the proposal's index, because terms never decrease along a log. A quiet cluster might never fill that index.
  *
  * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed
  * out. The member then answers "outcome unknown" and never proposes the request again.
@@ -197,6 +198,7 @@ export class Requests {
    */
   #outcomes: Map<number, Outcome> | undefined;
   #nextForwardId: number;
+  #appliedTerm = 0;
   failedTotal = 0;
 
   /** The first request id is random at each start, so that a reply from before a restart cannot match a new request. */
@@ -231,6 +233,11 @@ export class Requests {
   }
 
   propose(index: number, proposed: Proposed): void {
+    // A deposed leader's reply may arrive after the first entry of its successor.
+    if (proposed.term < this.#appliedTerm) {
+      proposed.overwritten();
+      return;
+    }
     const former = this.#proposed.get(index);
     // If an earlier proposal used this index, keep it pending too. Its entry may still commit, because a member that has the entry may
     // become leader. The entry that is finally applied at this index decides the outcome of both proposals.
@@ -297,6 +304,14 @@ export class Requests {
   skippedTo(index: number): void {
     for (const proposed of this.#proposed.takeIf((_, at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
+  }
+
+  /** Decides the proposals of earlier terms. Call this after applying entries or a snapshot, with the term of the last entry. */
+  reachedTerm(term: number): void {
+    if (term === this.#appliedTerm) return;
+    this.#appliedTerm = term;
+    for (const lost of this.#takeDisplaced((_, one) => one.term < this.#appliedTerm)) lost.overwritten();
+    for (const lost of this.#proposed.takeIf((one) => one.term < this.#appliedTerm)) lost.overwritten();
   }
 
   /** Holds back a response until this member has applied the entry at `index`, but no later than `deadlineTick`. */

@@ -110,3 +110,16 @@ describe('a write through a follower', () => {
     assertWrittenOnce(cluster, keys, answers);
   });
 });
+
+describe('a write at a deposed leader', () => {
+  it('[R4] goes to the next leader, although no other write fills its log index', () => {
+    const { cluster, leader, follower } = setUp();
+    const { term } = cluster.theLeader.replica?.raft ?? assert.fail();
+    const keys = names('key', 10);
+    const answers = putAll(leader, keys);
+    leader.pause();
+    cluster.until(() => (follower.replica?.state.appliedTerm ?? 0) > term);
+    leader.release();
+    assertWrittenOnce(cluster, keys, answers);
+  });
+});

@@ -127,6 +127,19 @@ describe('Requests', () => {
     assert.equal(requests.pending, 0);
   });
 
+  it('[R4] counts the proposals of earlier terms as overwritten, also those that it learns of later', () => {
+    const ends: string[] = [];
+    const requests = new Requests();
+    requests.propose(7, proposed(ends, 'displaced', 2));
+    requests.propose(8, proposed(ends, 'old', 2));
+    requests.propose(7, proposed(ends, 'current', 4));
+    requests.reachedTerm(2);
+    assert.equal(requests.pending, 3);
+    requests.reachedTerm(4);
+    requests.propose(9, proposed(ends, 'late', 3));
+    assert.deepEqual([ends, requests.pending], [['displaced overwritten', 'old overwritten', 'late overwritten'], 1]);
+  });
+
   it('delays a response until its entry is applied here, or until the deadline', () => {
     const told: number[] = [];
     const requests = new Requests();
