@@ -1,6 +1,5 @@
 /** Implements connect(), which returns a Store for a remote cluster. */
 import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
-import { SERVICES } from '@quorate/proto';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client, wireOf } from './client.js';
 import { WireBackend } from './common/wire-backend.js';
@@ -34,10 +33,7 @@ export async function connect(to: string | readonly string[] | ClientOptions): P
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
   const client = new Client(Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions));
   try {
-    const { calls } = wireOf(client);
-    const { tickets } = await calls.call(SERVICES['etcdserverpb.Maintenance'].Status, { tickets: true });
-    if (tickets) calls.numbering.accepted();
-    else calls.numbering.unsupported();
+    await wireOf(client).calls.learnFeatures();
   } catch (error) {
     await client.close();
     throw error;

@@ -8,7 +8,7 @@ import { EtcdServers, QUORATE_ETCD, STEADY_FLAGS, waitUntil } from '@quorate/tes
 import { Client, connect, op } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
-import { fakeServer, refuse, succeed } from './fake-server.js';
+import { fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 import { frame, scene, success, u32 } from './frame-server.js';
 import { Relay } from './relay.js';
 import { type Kind, skipOf, startServers } from './servers.js';
@@ -83,7 +83,8 @@ describe('a repeated call', () => {
 
   test('a write is repeated when the server refused its stream, and unknown when the connection breaks', async () => {
     let asked = 0;
-    const server = await fakeServer((stream) => {
+    const server = await fakeServer((stream, path) => {
+      if (isProbe(path)) return;
       asked += 1;
       if (asked === 1) stream.close(7);
       else stream.session?.destroy();

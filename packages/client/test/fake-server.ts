@@ -54,6 +54,21 @@ function begin(stream: ServerHttp2Stream): void {
   stream.on('wantTrailers', () => stream.sendTrailers({ 'grpc-status': '0' }));
 }
 
+/** The answer that ends a call with an error. */
+export class Refusal {
+  readonly status: number;
+  readonly message: string;
+  constructor(status: number, message: string) {
+    this.status = status;
+    this.message = message;
+  }
+}
+
+/** Returns whether a request is the one with which a client tries a new connection. */
+export function isProbe(path: string): boolean {
+  return path.endsWith('/Status');
+}
+
 /** Returns the response, or a promise of it, for a request to a method such as `Range`. Undefined means no response. */
 export type Answer = (method: string, request: unknown) => unknown;
 
@@ -66,6 +81,7 @@ export async function answeringServer(answer: Answer, options: ServerOptions = {
       message: (message) => {
         void Promise.resolve(answer(method.name, method.request.decode(message))).then((response) => {
           if (response === undefined || stream.destroyed) return;
+          if (response instanceof Refusal) return refuse(stream, response.status, response.message);
           if (!stream.headersSent) begin(stream);
           stream.write(frameOf(method.response, response as Record<string, never>));
           if (method.kind === 'unary') stream.end();

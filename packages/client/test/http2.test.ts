@@ -178,7 +178,8 @@ describe('requests', () => {
       settings,
       security,
       leaseClock: { endExpired() {} },
-      sessionCallsMax: 2,
+      probe: () => Promise.resolve(true),
+      connectionCallsMax: 2,
     });
     t.after(() => endpoints.close());
     for (let call = 0; call < 5; call += 1) {
@@ -335,7 +336,7 @@ describe('failures', () => {
       assert.match(error.message, message);
       assert.deepEqual([error.grpcName, error.outcome], [grpcName, outcome], error.message);
       await client.call(Put, { key: KEY });
-      assert.equal(peers.length, 1);
+      assert.equal(peers[0]?.received(FrameType.headers).length, 2);
     }
   });
 

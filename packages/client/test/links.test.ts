@@ -12,7 +12,7 @@ import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientError } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
-import { answeringServer, fakeServer, refuse, succeed } from './fake-server.js';
+import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
@@ -128,7 +128,7 @@ describe('connections', () => {
   test('a connection that came after a goodbye is pinged, too', async (t) => {
     const sessions = new Set<Http2Session | undefined>();
     // This server never answers.
-    const server = await fakeServer((stream) => sessions.add(stream.session));
+    const server = await fakeServer((stream, path) => isProbe(path) || sessions.add(stream.session));
     const link = await Link.to(server.endpoint);
     const client = new Client({ endpoints: [link.endpoint], keepAliveMs: 50, keepAliveTimeoutMs: 100 });
     withoutTickets(t, client);

@@ -7,7 +7,7 @@ import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions, ClientStore } from '../src/index.js';
 import { tryOnce } from '../src/try-once.js';
 import { failure } from './failure.js';
-import { answeringServer, type FakeServer, fakeServer, refuse, succeed } from './fake-server.js';
+import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 
 function clientOf(t: TestContext, server: FakeServer, options: Partial<ClientOptions> = {}): Client {
   const client = new Client({ endpoints: [server.endpoint], ...options });
@@ -18,7 +18,8 @@ function clientOf(t: TestContext, server: FakeServer, options: Partial<ClientOpt
 describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
   test('a write is repeated after "no leader", and not after an error that leaves its outcome open', async (t) => {
     const refusals = ['no leader', 'no leader', undefined, 'request timed out'];
-    const server = await fakeServer((stream) => {
+    const server = await fakeServer((stream, path) => {
+      if (isProbe(path)) return;
       const text = refusals.shift();
       if (text === undefined) succeed(stream);
       else refuse(stream, 14, `etcdserver: ${text}`);

@@ -102,3 +102,12 @@ test('a distant member gets more time, and a slow one does for a minute', () => 
   slow.nowMs += 60_000;
   assert.equal(slow.untilSilent(), 400);
 });
+
+test('a drop-out of the network lengthens the next wait by two seconds at most', () => {
+  const scene = new Scene();
+  scene.untilSilent();
+  scene.pass(6_000);
+  scene.answerPing();
+  scene.respond();
+  assert.equal(scene.untilSilent(), 2_400);
+});

@@ -12,8 +12,9 @@ import { withoutTickets } from './without-tickets.js';
 /** Starts a server that notes the methods of its requests. */
 function start(answer: Answer, methods: string[]): Promise<FakeServer> {
   return answeringServer((method, request) => {
+    if (method === 'Status') return {};
     methods.push(method);
-    return method === 'Status' ? {} : answer(method, request);
+    return answer(method, request);
   });
 }
 
@@ -26,7 +27,6 @@ async function pair(t: TestContext, first: Answer, second: Answer = first) {
   const client = new Client({ endpoints: [link.endpoint, other.endpoint], ...patient });
   t.after(() => Promise.all([client.close(), link.close(), one.stop(), other.stop()]));
   await client.maintenance.status({ endpoint: link.endpoint });
-  seen[0].length = 0;
   return { client, link, seen, other };
 }
 

@@ -47,7 +47,7 @@ test('a client uses new certificates without a restart, and the last ones while 
 async function dial(endpoint: string, tls: TlsOptions): Promise<void> {
   const { origins, security, settings } = configOf({ endpoints: [endpoint], tls });
   const leaseClock = { endExpired: () => 0 };
-  await new Endpoints(origins, { settings, security, leaseClock }).any();
+  await new Endpoints(origins, { settings, security, leaseClock, probe: () => Promise.resolve(true) }).any();
 }
 
 test('errors of certificates say what to do', async (t) => {

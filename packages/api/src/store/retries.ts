@@ -71,5 +71,5 @@ export function inDoubtIf(write: NumberedWrite | undefined, failure: CallFailure
 /** Returns whether a call stops waiting for a silent member. A call that nobody would repeat stays, because the member may only pause. */
 export function mayLeave(stage: CallFailure['stage'], call: CallFacts): boolean {
   const isRepeated = call.isRepeatable || call.isRepeatedByCaller || call.write?.isRecognised === true;
-  return call.hasOtherEndpoints && (stage === 'unsent' || isRepeated);
+  return stage === 'unsent' || isRepeated;
 }

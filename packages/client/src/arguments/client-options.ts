@@ -29,7 +29,7 @@ export interface ClientOptions {
   readonly connectTimeoutMs?: number;
   /**
    * The client pings a connection that has active calls but has received nothing for this long. Default: 10,000 ms. etcd servers require
-   * at least 5,000 ms. With several endpoints, a call that waits causes a ping much sooner.
+   * at least 5,000 ms. A call that waits causes a ping much sooner.
    */
   readonly keepAliveMs?: number;
   /** How long to wait for data after a ping before closing the connection. Default: 5,000 ms. */

@@ -22,12 +22,12 @@ import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
 import { Backoff } from '../transport/backoff.js';
-import type { Connection } from '../transport/connection.js';
+import type { Connection, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf, withTicket } from '../transport/framing.js';
-import { type Request as CallRequest, leave, type OnSilence } from '../transport/grpc-call.js';
+import { type Request as CallRequest, type GrpcCall, leave, type OnSilence } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
-import type { LeaseClock } from '../transport/session.js';
+import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
 import { Admission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
 import { type PendingCall, PendingCalls } from './pending.js';
@@ -45,6 +45,7 @@ const TOKEN_RENEWALS_MAX = 3;
 
 const NO_OPTIONS: CallOptions = {};
 const { Range: RANGE } = SERVICES['etcdserverpb.KV'];
+const { Status: STATUS } = SERVICES['etcdserverpb.Maintenance'];
 
 interface UnaryOptions extends CallOptions {
   readonly isRepeatedByCaller?: boolean;
@@ -67,12 +68,13 @@ export class Calls {
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
   #isClosed = false;
+  #learning: Promise<void> | undefined;
   /** The request for a token needs no place. */
   readonly #admission: Admission;
 
   constructor({ origins, security, auth, settings, triesOnce = false }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
-    this.#endpoints = new Endpoints(origins, { settings, security, leaseClock });
+    this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
     this.#admission = new Admission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     this.#triesOnce = triesOnce;
@@ -116,7 +118,7 @@ export class Calls {
     }
     const write = !isRepeatable && TICKET_PATHS.has(method.path) ? this.numbering.begin() : undefined;
     const facts = this.#factsOf(options, isRepeatable, write);
-    const onSilence: OnSilence = (attempt) => mayLeave(attempt.stage, facts) && leave(attempt);
+    const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length) : undefined;
     /** The cluster that may have applied the write. After a restore, the same endpoints lead to another. */
     let clusterId = 0n;
     try {
@@ -136,7 +138,9 @@ export class Calls {
           const response = await (range?.serializable === true
             ? (this.#notBehind(sent as Promise<RangeResponse>, connection, head, range) as Promise<Response>)
             : sent);
-          if (isAnywhere) this.highWater.see((response as { readonly header?: ResponseHeader }).header);
+          const { header } = response as { readonly header?: ResponseHeader };
+          connection.memberId = header?.memberId ?? connection.memberId;
+          if (isAnywhere) this.highWater.see(header);
           this.hasMetVoter ||= needsVoter(method, request);
           write?.succeeded();
           return response;
@@ -187,9 +191,20 @@ export class Calls {
     return this.#tokens.renew(etcdName);
   }
 
-  /** Makes later calls go to the next endpoint, if they would go to this one. */
+  /** Makes later calls go to another member, if they would go to this endpoint's. */
   avoid(endpoint: string): void {
-    this.#endpoints.avoid(endpoint);
+    const connection = this.#endpoints.ready(endpoint);
+    if (connection !== undefined) void this.#endpoints.avoid(connection);
+  }
+
+  /** Asks whether the cluster recognises a repeated write. Concurrent callers share one request. */
+  learnFeatures(): Promise<void> {
+    this.#learning ??= this.call(STATUS, { tickets: true })
+      .then(({ tickets }) => (tickets ? this.numbering.accepted() : this.numbering.unsupported()))
+      .finally(() => {
+        this.#learning = undefined;
+      });
+    return this.#learning;
   }
 
   /** Ends all calls. Resolves when every socket is closed and nothing keeps the process alive. Idempotent. */
@@ -216,8 +231,28 @@ export class Calls {
     isRepeatable: boolean,
     write?: NumberedWrite,
   ): CallFacts {
-    const hasOtherEndpoints = this.#hasSeveralEndpoints && endpoint === undefined;
+    const hasOtherEndpoints = this.#expectsVoter(endpoint === undefined ? NO_OPTIONS : { endpoint });
     return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
+  }
+
+  #onSilenceOf(facts: CallFacts, requestBytes: number): OnSilence {
+    let hasMoved = false;
+    const move = (attempt: GrpcCall): void => {
+      // Over a very slow link, each attempt at a large request would look silent, and none would arrive.
+      const mayBeUploading = hasMoved && attempt.stage === 'sent' && requestBytes > LARGE_REQUEST_BYTES;
+      if (mayBeUploading || !mayLeave(attempt.stage, facts)) return;
+      hasMoved ||= attempt.stage === 'sent';
+      leave(attempt);
+    };
+    return (attempt) => {
+      move(attempt);
+      if (attempt.isOver || facts.write?.ticket === undefined || facts.write.isRecognised) return;
+      // A client's first write has yet to show whether it may be repeated, so the member that responds is asked.
+      this.learnFeatures().then(
+        () => move(attempt),
+        () => undefined,
+      );
+    };
   }
 
   #expectsVoter({ endpoint }: Pick<CallOptions, 'endpoint'>): boolean {
@@ -260,7 +295,8 @@ export class Calls {
     const clientFailure = whole === failure ? own : tracedError(whole, false, connection?.origin);
     // After a timeout, switch endpoints for the next call, because the member may still be unresponsive.
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
-    if ((timedOut || isMemberUnfit(failure, facts)) && connection !== undefined) this.avoid(connection.origin);
+    const moved =
+      connection && (timedOut || isMemberUnfit(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
     // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
@@ -270,7 +306,7 @@ export class Calls {
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
-    return call.pause(pauseMs, clientFailure);
+    return call.pause(pauseMs, clientFailure, moved);
   }
 
   /** Returns the connection for a call that need not wait, either for a connection or for a token. */
@@ -305,13 +341,39 @@ export class Calls {
     request: { readonly name: string; readonly password: string },
   ): Promise<Token> {
     const method = SERVICES['etcdserverpb.Auth'].Authenticate;
-    const call = this.#pending.add(this.settings.callTimeoutMs, undefined);
     try {
-      const head = { path: method.path, metadata: undefined, token: undefined, limits: call, onSilence: leave };
-      return (await exchange(connection, head, encode(method, request), method.response)).token;
+      return (await this.#ask(connection, method, request, undefined, this.settings.callTimeoutMs)).token;
     } catch (error) {
       if (error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'AuthNotEnabled') return undefined;
       throw error;
+    }
+  }
+
+  async #probe(connection: Connection): Promise<boolean> {
+    try {
+      const { header } = await this.#ask(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
+      connection.memberId = header?.memberId;
+      return true;
+    } catch (error) {
+      // A member that refuses only the token or the permission is sound.
+      const failure = error instanceof AttemptFailure ? error.failure : undefined;
+      return failure?.stage === 'answered' && !isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true));
+    }
+  }
+
+  /** Makes one attempt at a request that the client needs for itself. */
+  async #ask<Request, Response>(
+    connection: Connection,
+    method: Method<Request, Response>,
+    request: MessageInit<Request>,
+    token: Token,
+    timeoutMs: number,
+  ): Promise<Response> {
+    if (!connection.isOpen) throw notOpen(connection);
+    const call = this.#pending.add(timeoutMs, undefined);
+    try {
+      const head = { path: method.path, metadata: undefined, token, limits: call, onSilence: leave };
+      return await exchange(connection, head, encode(method, request), method.response);
     } finally {
       this.#pending.delete(call);
     }
@@ -333,7 +395,7 @@ export class Calls {
         this.#endStream(call);
         if (failure === undefined) return;
         this.#tokens.renew(etcdErrorNameOf(failure.message));
-        if (isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true))) this.avoid(connection.origin);
+        if (isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true))) void this.#endpoints.avoid(connection);
       },
     });
   }

@@ -63,8 +63,8 @@ export class PendingCall implements CallLimits {
     });
   }
 
-  /** Resolves after the delay. Rejects with `lastError` as soon as the call is interrupted. */
-  pause(pauseMs: number, lastError: Error): Promise<void> {
+  /** Resolves after the delay, or once `moved` gives true. Rejects with `lastError` as soon as the call is interrupted. */
+  pause(pauseMs: number, lastError: Error, moved?: Promise<boolean>): Promise<void> {
     this.lastError = lastError;
     return new Promise((resolve, reject) => {
       const timer = pauseMs > 0 ? setTimeout(resolve, pauseMs) : undefined;
@@ -75,6 +75,11 @@ export class PendingCall implements CallLimits {
         },
       });
       if (timer === undefined) resolve();
+      void moved?.then((hasMoved) => {
+        if (!hasMoved) return;
+        clearTimeout(timer);
+        resolve();
+      });
     });
   }
 

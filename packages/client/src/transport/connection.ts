@@ -1,79 +1,400 @@
-/** The connection to one endpoint. Opens an HTTP/2 session on first use, and opens a new session if the current one is lost or crowded. */
-import type { CallOwner, GrpcCall, Request } from './grpc-call.js';
-import { Session, type SessionOwner } from './session.js';
+/**
+ * An HTTP/2 connection with an endpoint: the socket and its life, from the preface to the close.
+ *
+ * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every request can therefore
+ * be retried safely at another endpoint. An open connection keeps the process alive only while it has calls.
+ */
+import type { Socket } from 'node:net';
+import {
+  CLIENT_PREFACE,
+  ConnectionError,
+  ControlWriter,
+  ErrorCode,
+  FRAME_BYTES_DEFAULT,
+  FrameReader,
+  INITIAL_WINDOW_BYTES,
+  Output,
+  OutputPool,
+  PING_BYTES,
+  Setting,
+  STREAM_ID_MAX,
+  settingsPayload,
+} from '@quorate/grpc/wire';
+import type { Settings } from '../arguments/client-options.js';
+import type { Security } from '../arguments/tls-options.js';
+import { certificateRefusal, dial, explained, HTTPS_ADVICE } from './dial.js';
+import { type CallOwner, type Carrier, GrpcCall, type Request, STREAM_WINDOW_BYTES } from './grpc-call.js';
+import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
+import { afterListening, afterPolling, realTimers } from './patience.js';
+import { CONNECTION_WINDOW_BYTES, Receiver, type ReceiverOwner } from './receiver.js';
+import { RequestEncoder } from './request-headers.js';
+import { HEADER_BYTES_MAX } from './response-headers.js';
+import { Sender } from './sender.js';
+import { LARGE_REQUEST_BYTES, Silence, TICK_MS } from './silence.js';
 
-export class Connection {
+/** Limit on the bytes that wait in the socket. Only replies to a server that sends pings or settings and does not read can reach it. */
+const UNWRITTEN_BYTES_MAX = 1024 * 1024;
+/** Number of calls after which a connection has used all stream ids. Only odd ids are the client's. */
+const CONNECTION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
+/** Milliseconds without a write after which the connection reads its socket before it sends a request. */
+const STALE_MS = 100;
+/** Number of new calls that are written without waiting for the end of the turn. */
+const BATCH_CALLS = 32;
+
+/** Share of the server's streams that lasting calls may take. The rest stays free, because a watch may wait for another call. */
+const LASTING_SHARE = 0.75;
+
+const POOL = new OutputPool();
+const SETTINGS = settingsPayload([
+  [Setting.enablePush, 0],
+  [Setting.initialWindowSize, STREAM_WINDOW_BYTES],
+  [Setting.maxHeaderListSize, HEADER_BYTES_MAX],
+]);
+
+export interface ConnectionOwner {
+  readonly settings: Settings;
+  readonly security: Security;
+  readonly leaseClock: LeaseClock;
+  /** Number of calls after which a new connection takes over. Tests lower it. */
+  readonly connectionCallsMax?: number;
+}
+
+/** Tracks when the client's leases expire. A call that uses a lease's abort signal must not be sent after that lease has expired. */
+export interface LeaseClock {
+  /** Aborts the signal of each expired lease. */
+  endExpired(): unknown;
+}
+
+export class Connection implements Carrier {
   readonly origin: string;
-  readonly #owner: SessionOwner;
+  /** The member that has responded last on this connection. */
+  memberId: bigint | undefined;
+  /** Whether a call has failed here that another member might have served. */
+  isAvoided = false;
+  /** Resolves when requests can be sent. Rejects after the connect timeout. */
+  readonly ready: Promise<void>;
+  /** Resolves when the socket is closed. */
+  readonly closed: Promise<void>;
+  readonly #owner: ConnectionOwner;
+  readonly #socket: Socket;
+  readonly #output: Output;
+  readonly #control: ControlWriter;
+  readonly #sender: Sender;
+  readonly #receiver: Receiver;
+  readonly #reader: FrameReader;
+  readonly #heartbeat: Heartbeat;
+  readonly #silence: Silence;
+  /** Undefined if the client has no other member to go to. */
   readonly #onSilence: ((silentMs: number) => void) | undefined;
-  /** Session for new requests. */
-  #session: Session | undefined;
-  /** All sessions, including retired sessions that still have requests in flight. */
-  readonly #sessions = new Set<Session>();
-  #opening: Promise<void> | undefined;
-  #isClosed = false;
+  #ticker: NodeJS.Timeout | undefined;
+  /** Number of calls that wait for a response. */
+  #waitingCount = 0;
+  /** `retired`: the connection takes no new calls, and closes when its last call ends. */
+  #state: 'connecting' | 'open' | 'retired' | 'closed' = 'connecting';
+  #callCount = 0;
+  #lastingCount = 0;
+  #callsLeft: number;
+  /** Number of calls started since the last write. */
+  #newCalls = 0;
+  /** Whether one of those calls has a signal. It waits for the end of the turn, because a chain of abort listeners may be under way. */
+  #hasNewSignal = false;
+  #isFlushing = false;
+  #bytesRead = 0;
+  /** Time of the last flush at the end of a turn, in milliseconds of performance.now(). */
+  #flushedMs = 0;
+  /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
+  #isWoken = false;
+  /** The reason to report if the socket closes now. */
+  #problem: Error;
+  #onReady: () => void = () => undefined;
 
-  /** Without `onSilence`, the connection does not look for silence. */
-  constructor(origin: string, owner: SessionOwner, onSilence?: (silentMs: number) => void) {
+  /** `dials` is the number of earlier connections to this origin. */
+  constructor(origin: string, dials: number, owner: ConnectionOwner, onSilence?: (silentMs: number) => void) {
+    const { settings, security } = owner;
+    const { socket, isSecure, authority } = dial(origin, security, dials);
     this.origin = origin;
     this.#owner = owner;
     this.#onSilence = onSilence;
-  }
-
-  get isOpen(): boolean {
-    if (this.#session?.isOpen === true) return true;
-    // A session that was crowded may have room again.
-    const roomy = [...this.#sessions].find(({ isOpen }) => isOpen);
-    this.#session = roomy ?? this.#session;
-    return roomy !== undefined;
-  }
-
-  get isCrowded(): boolean {
-    return this.#session?.isCrowded === true;
-  }
-
-  get isSilent(): boolean {
-    for (const session of this.#sessions) if (session.isSilent) return true;
-    return false;
-  }
-
-  offerToLeave(silentMs: number): void {
-    for (const session of this.#sessions) session.offerToLeave(silentMs);
-  }
-
-  /** Resolves when requests can be sent. Rejects after the connect timeout. */
-  open(): Promise<void> {
-    if (this.isOpen) return Promise.resolve();
-    this.#opening ??= this.#open().finally(() => {
-      this.#opening = undefined;
+    this.#socket = socket;
+    this.#callsLeft = owner.connectionCallsMax ?? CONNECTION_CALLS_MAX;
+    this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
+    this.#output = new Output(
+      socket,
+      { pool: POOL, scheduleFlush: () => afterPolling(this.#flushWhenCurrent), written: () => this.#resume() },
+      Infinity,
+    );
+    this.#control = new ControlWriter(this.#output);
+    this.#sender = new Sender(this.#output, new RequestEncoder(isSecure, authority));
+    this.#receiver = this.#newReceiver();
+    this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
+    this.#heartbeat = this.#newHeartbeat(origin);
+    this.#silence = this.#newSilence();
+    let isAfterTls = false;
+    socket.once(isSecure ? 'secureConnect' : 'connect', () => {
+      isAfterTls = isSecure;
+      if (isSecure) this.#problem = certificateRefusal(security);
+      this.#greet();
     });
-    return this.#opening;
+    socket.on('data', (chunk: Buffer) => this.#receive(chunk));
+    socket.on('error', (error) =>
+      this.#fail(this.#receiver.hasSettings ? error : explained(error, security, isAfterTls)),
+    );
+    socket.once('end', () => this.destroy());
+    this.#startTicks();
+    this.closed = new Promise((resolve) => {
+      socket.once('close', () => resolve());
+    });
+    this.ready = new Promise((resolve, reject) => {
+      const stop = afterListening(settings.connectTimeoutMs, () =>
+        this.#fail(new Error(`${origin} did not respond within ${settings.connectTimeoutMs} ms`)),
+      );
+      this.#onReady = () => {
+        stop();
+        resolve();
+      };
+      socket.once('close', () => {
+        stop();
+        this.destroy();
+        reject(this.#problem);
+      });
+    });
+  }
+
+  /** True if the connection accepts new calls. */
+  get isOpen(): boolean {
+    return this.#state === 'open' && !this.isCrowded;
+  }
+
+  /** True if the connection would accept new calls, but for its many lasting ones. */
+  get isCrowded(): boolean {
+    const count = this.#lastingCount;
+    return count > 0 && count + 1 > this.#sender.streamsMax * LASTING_SHARE && this.#state === 'open';
+  }
+
+  /** True from an unanswered ping until the next byte. New calls are not written then, so that they can still go elsewhere. */
+  get isSilent(): boolean {
+    return this.#silence.isSilent && this.#state !== 'closed';
+  }
+
+  /** True if the connection will never accept a call again. */
+  get isRetired(): boolean {
+    return this.#state === 'retired' || this.#state === 'closed';
+  }
+
+  /** True if a large request may still be on its way. */
+  get isUploading(): boolean {
+    return this.#uploadBytes() > LARGE_REQUEST_BYTES;
+  }
+
+  /** Takes no more calls, and closes the connection when its last call ends. */
+  retire(): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'retired';
+    if (this.#callCount === 0) this.destroy();
+  }
+
+  /** Lets each call decide whether it goes to another member. */
+  offerToLeave(silentMs: number): void {
+    for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call, silentMs);
   }
 
   /** Starts a call. The connection must be open. */
   start(request: Request, owner: CallOwner): GrpcCall {
-    return (this.#session as Session).start(request, owner);
+    const call = new GrpcCall(this, request, owner, this.#owner.settings.messageBytesMax);
+    this.#sender.queued.add(call);
+    this.#output.schedule();
+    this.#newCalls += 1;
+    this.#hasNewSignal ||= request.limits.signal !== undefined;
+    this.#callsLeft -= 1;
+    if (this.#callsLeft === 0) this.#state = 'retired';
+    if (request.isLasting === true) this.#lastingCount += 1;
+    this.#callCount += 1;
+    if (this.#callCount === 1) {
+      this.#socket.ref();
+      this.#heartbeat.start();
+    }
+    return call;
   }
 
-  /** See Session.flushIfMany(). The caller's own call must be ready to end. */
+  /** Writes the new calls now if there are many, so that the server works on them while this process prepares the next ones. */
   flushIfMany(): void {
-    this.#session?.flushIfMany();
+    if (this.#newCalls < BATCH_CALLS || this.#hasNewSignal || this.#isFlushing || this.#state !== 'open') return;
+    if (performance.now() - this.#flushedMs <= STALE_MS) this.#write();
   }
 
-  /** Ends all requests. Resolves when the sockets are closed. */
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    const sessions = [...this.#sessions];
-    for (const session of sessions) session.destroy();
-    await Promise.all(sessions.map(({ closed }) => closed));
+  /** Closes the connection and ends its calls. */
+  destroy(): void {
+    this.#fail(this.#problem);
   }
 
-  async #open(): Promise<void> {
-    if (this.#isClosed) throw new Error('the client is closed');
-    const session = new Session(this.origin, this.#owner, this.#onSilence);
-    this.#sessions.add(session);
-    void session.closed.then(() => this.#sessions.delete(session));
-    await session.ready;
-    this.#session = session;
+  wake(call: GrpcCall): void {
+    if (call.id === 0) return;
+    this.#sender.add(call);
+    this.#isWoken = true;
+    this.#output.schedule();
+  }
+
+  countWaiting(change: 1 | -1): void {
+    this.#waitingCount += change;
+    if (change < 0) return;
+    this.#silence.asked();
+    this.#startTicks();
+  }
+
+  credit(call: GrpcCall, bytes: number): void {
+    this.#control.windowUpdate(call.id, bytes);
+  }
+
+  release(call: GrpcCall): void {
+    this.#sender.remove(call);
+    if (call.request.isLasting === true) this.#lastingCount -= 1;
+    this.#callCount -= 1;
+    if (this.#state === 'closed') return;
+    if (call.id !== 0 && !(call.isLocalClosed && call.isRemoteClosed)) {
+      this.#control.resetStream(call.id, call.isRemoteClosed ? ErrorCode.noError : ErrorCode.cancel);
+    }
+    if (this.#callCount > 0) return;
+    if (this.#state === 'retired') this.destroy();
+    else this.#socket.unref();
+  }
+
+  #newReceiver(): Receiver {
+    const owner: ReceiverOwner = {
+      ready: () => this.#open(),
+      responded: () => this.#silence.responded(),
+      pingAnswered: () => this.#silence.pingAnswered(),
+      goneAway: (lastStreamId, reason) => this.#goneAway(lastStreamId, reason),
+    };
+    return new Receiver(owner, this.#sender, this.#control);
+  }
+
+  #newHeartbeat(origin: string): Heartbeat {
+    const owner: HeartbeatOwner = {
+      bytesRead: () => this.#bytesRead,
+      // A write that is stuck keeps the process alive, even after its call has ended. A silent connection is closed in the end.
+      isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#silence.isPinged,
+      ping: () => this.#silence.ping(),
+      giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
+    };
+    return new Heartbeat(owner, this.#owner.settings);
+  }
+
+  #newSilence(): Silence {
+    return new Silence({
+      isWaiting: () => this.#waitingCount > 0 || this.#state === 'connecting',
+      uploadBytes: () => this.#uploadBytes(),
+      ping: () => {
+        this.#control.ping(new Uint8Array(PING_BYTES), false);
+        this.#startTicks();
+      },
+      silent: (silentMs) => this.#onSilence?.(silentMs),
+      nowMs: () => performance.now(),
+    });
+  }
+
+  #uploadBytes(): number {
+    let bytes = 0;
+    for (const call of this.#sender.streams.all()) bytes = Math.max(bytes, call.unansweredBytes - call.queuedBytes);
+    return bytes;
+  }
+
+  #startTicks(): void {
+    if (this.#ticker !== undefined || this.#onSilence === undefined) return;
+    this.#ticker = realTimers.setInterval(() => this.#silence.tick() || this.#stopTicks(), TICK_MS).unref();
+  }
+
+  #stopTicks(): void {
+    realTimers.clearInterval(this.#ticker);
+    this.#ticker = undefined;
+  }
+
+  #greet(): void {
+    if (this.#state === 'closed') return;
+    const block = this.#output.reserve(CLIENT_PREFACE.length);
+    this.#output.offset += CLIENT_PREFACE.copy(block, this.#output.offset);
+    this.#control.settings(SETTINGS);
+    this.#control.windowUpdate(0, CONNECTION_WINDOW_BYTES - INITIAL_WINDOW_BYTES);
+    this.#output.flush();
+  }
+
+  #open(): void {
+    this.#state = 'open';
+    this.#silence.opened();
+    this.#problem = new Error('the server closed the connection');
+    this.#socket.unref();
+    this.#onReady();
+  }
+
+  #receive(chunk: Buffer): void {
+    this.#bytesRead += chunk.length;
+    try {
+      this.#reader.push(chunk);
+    } catch (error) {
+      if (!(error instanceof ConnectionError)) throw error;
+      return this.#refuse(error);
+    }
+    this.#silence.heard();
+    this.#resume();
+  }
+
+  /** Closes the connection to a server that broke the protocol. */
+  #refuse(error: ConnectionError): void {
+    if (!this.#receiver.hasSettings)
+      return this.#fail(new Error(`this is no HTTP/2; ${HTTPS_ADVICE}`, { cause: error }));
+    this.#control.goAway(0, error.code, error.message);
+    this.#output.flush();
+    this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));
+  }
+
+  /** Schedules a write if calls wait for one. A stream, a window or the socket may have become free. */
+  #resume(): void {
+    if (this.#sender.hasWork) this.#output.schedule();
+  }
+
+  /** The server may have left while this process was busy. A request that was still queued can be retried, and a written one cannot. */
+  readonly #flushWhenCurrent = (): void => {
+    if (performance.now() - this.#flushedMs > STALE_MS) afterPolling(this.#flush);
+    else this.#flush();
+  };
+
+  readonly #flush = (): void => {
+    this.#flushedMs = performance.now();
+    this.#write();
+  };
+
+  #write(): void {
+    this.#isWoken = false;
+    this.#newCalls = 0;
+    this.#hasNewSignal = false;
+    this.#isFlushing = true;
+    // Requests wait while the socket is backed up, because nothing could take them back from the socket's own queue.
+    if (this.#socket.writableLength === 0) {
+      // After the process was busy or paused, a lease may have expired although its timer has not fired.
+      this.#owner.leaseClock.endExpired();
+      this.#sender.fill(!this.#silence.isSilent);
+    }
+    this.#isFlushing = false;
+    this.#output.flush();
+    if (this.#socket.writableLength > UNWRITTEN_BYTES_MAX) this.#fail(new Error('the server does not read'));
+    else if (this.#isWoken) this.#resume();
+  }
+
+  #goneAway(lastStreamId: number, reason: string): void {
+    this.#problem = new Error(reason);
+    this.retire();
+    for (const call of this.#sender.all()) if (call.id === 0 || call.id > lastStreamId) call.refuse(reason);
+  }
+
+  #fail(problem: Error): void {
+    if (this.#state === 'closed') return;
+    this.#state = 'closed';
+    this.#problem = problem;
+    this.#reader.stop();
+    this.#heartbeat.stop();
+    this.#stopTicks();
+    // The process must live until the `close` event, for which Client.close() waits.
+    this.#socket.ref();
+    this.#socket.destroy();
+    for (const call of this.#sender.all()) call.lose(problem.message, problem);
   }
 }

@@ -1,6 +1,7 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
+import { rotatingLookup } from '@quorate/api/common/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Security } from '../arguments/tls-options.js';
 
@@ -14,12 +15,13 @@ export interface Dialed {
   readonly authority: string;
 }
 
-export function dial(origin: string, security: Security): Dialed {
+/** `dials` is the number of earlier connections to this origin. */
+export function dial(origin: string, security: Security, dials: number): Dialed {
   const path = socketPathOf(origin);
   if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
   const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
   const isSecure = scheme === 'https';
-  const address = { host: bracketed ?? plain, port: Number(port) };
+  const address = { host: bracketed ?? plain, port: Number(port), lookup: rotatingLookup(dials) };
   // SNI allows only host names, not IP addresses.
   const sni = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = isSecure
@@ -34,7 +36,7 @@ export function dial(origin: string, security: Security): Dialed {
 
 /**
  * Does the check of the server's name that Bun 1.3 leaves out: it accepts any certificate of a trusted CA, and ignores the
- * `checkServerIdentity` option. This listener comes before the session's, so nothing is sent to the wrong server.
+ * `checkServerIdentity` option. This listener comes before the connection's, so nothing is sent to the wrong server.
  */
 function verifyIdentity(socket: TLSSocket, host: string, security: Security): void {
   if (!(security.rejectUnauthorized ?? process.env['NODE_TLS_REJECT_UNAUTHORIZED'] !== '0')) return;

@@ -1,43 +1,47 @@
 /** Endpoint failover. All calls use the same endpoint until it fails or is silent. Concurrent calls share one search for a reachable endpoint. */
 import { messageOf } from '@quorate/api/common/errors';
-import { Connection } from './connection.js';
+import { socketPathOf } from '../arguments/endpoints.js';
+import type { Connection } from './connection.js';
+import { Endpoint, type EndpointOwner } from './endpoint.js';
 import { afterListening } from './patience.js';
-import type { SessionOwner } from './session.js';
 
 /** Time after which a search tries the next endpoint too. A frozen machine accepts a connection, and never responds. */
 const HEAD_START_MS = 500;
 
 export class Endpoints {
-  readonly #owner: SessionOwner;
-  readonly #connections: Connection[];
-  /** Connections to endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
-  readonly #others = new Map<string, Connection>();
-  #current = 0;
+  readonly #owner: EndpointOwner;
+  readonly #listed: readonly Endpoint[];
+  /** Endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
+  readonly #others = new Map<string, Endpoint>();
+  /** Whether a call can reach another member. A lone Unix socket leads to one process. */
+  readonly #canMove: boolean;
+  #current: Endpoint;
   #search: Promise<Connection> | undefined;
 
-  constructor(origins: readonly string[], owner: SessionOwner) {
+  constructor(origins: readonly string[], owner: EndpointOwner) {
     this.#owner = owner;
-    this.#connections = origins.map((origin) => {
-      const onSilence = (silentMs: number): void => void this.#leave(connection, silentMs);
-      const connection: Connection = new Connection(origin, owner, origins.length > 1 ? onSilence : undefined);
-      return connection;
+    this.#canMove = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
+    this.#listed = origins.map((origin) => {
+      const onSilence = (silentMs: number): void => void this.#leave(endpoint, silentMs);
+      const endpoint: Endpoint = new Endpoint(origin, owner, this.#canMove ? onSilence : undefined);
+      return endpoint;
     });
+    this.#current = this.#listed[0] as Endpoint;
   }
 
   get origins(): readonly string[] {
-    return this.#connections.map(({ origin }) => origin);
+    return this.#listed.map(({ origin }) => origin);
   }
 
   /** Returns the connection that any() or one() would give, if that connection is open already. */
   ready(origin: string | undefined): Connection | undefined {
-    const connection = origin === undefined ? this.#connections[this.#current] : this.#find(origin);
-    return connection?.isOpen === true ? connection : undefined;
+    return (origin === undefined ? this.#current : this.#find(origin))?.ready;
   }
 
   /** Returns an open connection. Rejects if no endpoint can be reached. */
   any(): Promise<Connection> {
-    const current = this.#connections[this.#current] as Connection;
-    if (current.isOpen) return Promise.resolve(current);
+    const { ready } = this.#current;
+    if (ready !== undefined) return Promise.resolve(ready);
     this.#search ??= this.#searchAll().finally(() => {
       this.#search = undefined;
     });
@@ -45,57 +49,62 @@ export class Endpoints {
   }
 
   /** Returns an open connection to one endpoint. */
-  async one(origin: string): Promise<Connection> {
-    let connection = this.#find(origin);
-    if (connection === undefined) {
-      connection = new Connection(origin, this.#owner);
-      this.#others.set(origin, connection);
+  one(origin: string): Promise<Connection> {
+    let endpoint = this.#find(origin);
+    if (endpoint === undefined) {
+      endpoint = new Endpoint(origin, this.#owner);
+      this.#others.set(origin, endpoint);
     }
-    await connection.open();
-    return connection;
+    return endpoint.open();
   }
 
-  /** Switches to the next endpoint that is not silent, if `origin` is the current one. */
-  avoid(origin: string): void {
-    const [current, ...others] = this.#fromCurrent();
-    const next = current?.origin === origin ? others.find(({ isSilent }) => !isSilent) : undefined;
-    if (next !== undefined) this.#current = this.#connections.indexOf(next);
+  /**
+   * Sends later calls to the next endpoint that is not silent, if they would go to this connection's. If the member there has failed too,
+   * as a lone endpoint's has, that endpoint dials again. Resolves with true if it has then found another member.
+   */
+  async avoid(connection: Connection): Promise<boolean> {
+    connection.isAvoided = true;
+    if (this.#current.origin !== connection.origin || !this.#canMove) return false;
+    const [, ...others] = this.#fromCurrent();
+    this.#current = others.find(({ isSilent }) => !isSilent) ?? this.#current;
+    return this.#current.ready?.isAvoided === true && (await this.#current.redial());
   }
 
   async close(): Promise<void> {
-    await Promise.all([...this.#connections, ...this.#others.values()].map((connection) => connection.close()));
+    await Promise.all([...this.#listed, ...this.#others.values()].map((endpoint) => endpoint.close()));
   }
 
-  #find(origin: string): Connection | undefined {
-    return this.#connections.find((connection) => connection.origin === origin) ?? this.#others.get(origin);
+  #find(origin: string): Endpoint | undefined {
+    return this.#listed.find((endpoint) => endpoint.origin === origin) ?? this.#others.get(origin);
   }
 
-  #fromCurrent(): readonly Connection[] {
-    return [...this.#connections.slice(this.#current), ...this.#connections.slice(0, this.#current)];
+  #fromCurrent(): readonly Endpoint[] {
+    const at = this.#listed.indexOf(this.#current);
+    return [...this.#listed.slice(at), ...this.#listed.slice(0, at)];
   }
 
-  /** Moves the calls of a silent member, once another member can take them. */
-  async #leave(silent: Connection, silentMs: number): Promise<void> {
-    const candidates = this.#fromCurrent().filter(({ isSilent }) => !isSilent);
-    // A failed search is repeated with the next report of the silence.
-    const found = await firstOpen(candidates).catch(() => undefined);
-    if (found === undefined || !silent.isSilent) return;
-    const current = this.#connections[this.#current] as Connection;
-    if (current.isSilent || !current.isOpen) this.#current = this.#connections.indexOf(found);
+  /** Moves the calls of a silent member, once another member can take them. A failed search is repeated with the silence's next report. */
+  async #leave(silent: Endpoint, silentMs: number): Promise<void> {
+    const found = await firstOpen(this.#fromCurrent().filter(({ isSilent }) => !isSilent)).then(
+      ({ endpoint }) => endpoint,
+      async () => (silent.isSilent && (await silent.redial()) ? silent : undefined),
+    );
+    if (found === undefined) return;
+    if (this.#current.isSilent || this.#current.ready === undefined) this.#current = found;
     silent.offerToLeave(silentMs);
   }
 
   async #searchAll(): Promise<Connection> {
     // A silent member is the last resort, because it may only pause.
     const candidates = this.#fromCurrent().toSorted((one, other) => Number(one.isSilent) - Number(other.isSilent));
-    const found = await firstOpen(candidates);
-    this.#current = this.#connections.indexOf(found);
-    return found;
+    const { endpoint, connection } = await firstOpen(candidates);
+    this.#current = endpoint;
+    return connection;
   }
 }
 
-/** Opens the connections in their order, each when the one before has failed or has had its head start. Resolves with the first that opens. */
-function firstOpen(candidates: readonly Connection[]): Promise<Connection> {
+/** Opens the endpoints in their order, each when the one before has failed or has had its head start. Resolves with the first that opens. */
+function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoint; connection: Connection }> {
   return new Promise((resolve, reject) => {
     const reasons: string[] = [];
     let [begun, failed, isFound] = [0, 0, false];
@@ -104,18 +113,18 @@ function firstOpen(candidates: readonly Connection[]): Promise<Connection> {
       stopTimer?.();
       if (failed === candidates.length) return reject(new Error(`no endpoint can be reached: ${reasons.join('; ')}`));
       const index = begun;
-      const connection = candidates[index];
-      if (connection === undefined || isFound) return;
+      const endpoint = candidates[index];
+      if (endpoint === undefined || isFound) return;
       begun += 1;
       if (begun < candidates.length) stopTimer = afterListening(HEAD_START_MS, next);
-      connection.open().then(
-        () => {
+      endpoint.open().then(
+        (connection) => {
           isFound = true;
           stopTimer?.();
-          resolve(connection);
+          resolve({ endpoint, connection });
         },
         (error: unknown) => {
-          reasons[index] = `${connection.origin}: ${messageOf(error)}`;
+          reasons[index] = `${endpoint.origin}: ${messageOf(error)}`;
           failed += 1;
           next();
         },

@@ -58,7 +58,7 @@ export interface CallOwner extends MessageSink {
   drained?(): void;
 }
 
-/** The side of a session that carries calls. */
+/** The side of a connection that carries calls. */
 export interface Carrier {
   /** Schedules the sending of the call's queued frames, or of its half-close. */
   wake(call: GrpcCall): void;
@@ -147,7 +147,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.#credit();
   }
 
-  // Methods for the session.
+  // Methods for the connection.
 
   drained(): void {
     this.#owner.drained?.();

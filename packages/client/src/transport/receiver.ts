@@ -17,7 +17,7 @@ import { HEADER_BYTES_MAX, ResponseDecoder } from './response-headers.js';
 import type { Sender } from './sender.js';
 
 /** Flow-control window of the connection. It is refilled as data arrives, so a paused call never stalls the others. */
-export const SESSION_WINDOW_BYTES: number = 16 * 1024 * 1024;
+export const CONNECTION_WINDOW_BYTES: number = 16 * 1024 * 1024;
 const PRIORITY_BYTES = 5;
 /** Longest part of a GOAWAY's debug text that goes into error messages. */
 const DEBUG_BYTES_MAX = 256;
@@ -86,7 +86,7 @@ export class Receiver implements FrameSink {
   #data(flags: number, streamId: number, bytes: Buffer, start: number, end: number): void {
     this.#owner.responded();
     this.#uncreditedBytes += end - start;
-    if (this.#uncreditedBytes >= SESSION_WINDOW_BYTES / 2) {
+    if (this.#uncreditedBytes >= CONNECTION_WINDOW_BYTES / 2) {
       this.#control.windowUpdate(0, this.#uncreditedBytes);
       this.#uncreditedBytes = 0;
     }

@@ -1,5 +1,5 @@
 /**
- * Encodes the header blocks of one session's requests (RFC 7541).
+ * Encodes the header blocks of one connection's requests (RFC 7541).
  *
  * Fields that repeat are added to the server's dynamic table until that table is full, so no entry is ever evicted. A usual block then has
  * about 30 bytes, and is the same for every call to a method. Both this encoder and a Quorate server cache such blocks.

@@ -1,4 +1,4 @@
-/** Decodes the headers and trailers of one session's responses. A cache avoids decoding identical blocks twice. */
+/** Decodes the headers and trailers of one connection's responses. A cache avoids decoding identical blocks twice. */
 import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
 import { FINAL_TRAILER } from '@quorate/proto/tickets';

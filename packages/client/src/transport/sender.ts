@@ -1,5 +1,5 @@
 /**
- * Writes a session's requests, within the server's limits on streams and flow control.
+ * Writes a connection's requests, within the server's limits on streams and flow control.
  *
  * A request stays an object in a queue until the socket can take it. The requests of one event-loop turn are then framed and written
  * in batches. Until that moment a call can be canceled without a trace, so a request whose lease has expired never leaves the process.

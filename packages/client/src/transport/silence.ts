@@ -9,6 +9,8 @@ export const TICK_MS = 50;
 const QUIET_MS = 100;
 /** Shortest wait for the response to a ping. */
 const PATIENCE_MS = 250;
+/** Longest round trip that lengthens that wait. A ping that sat out a drop-out of the network must not cost a later call its deadline. */
+const ROUND_TRIP_MS_MAX = 1_000;
 /** Time for which a slow response to a ping lengthens that wait. */
 const REMEMBERED_MS = 60_000;
 /** Time between two reports of one silence. */
@@ -16,6 +18,8 @@ const REPORT_MS = 1_000;
 /** The slowest upload that is no silence. A server acknowledges a larger request in parts, by window updates. */
 const UPLOAD_BYTES_PER_MS = 64;
 const UPLOAD_BYTES_MAX = 256 * 1024;
+/** Size from which a request on a still slower link can look like a silence. */
+export const LARGE_REQUEST_BYTES: number = PATIENCE_MS * UPLOAD_BYTES_PER_MS;
 /** Early pings that the client risks. gRPC's servers allow two, and the second is kept for a ping that crosses a response. */
 const STRIKES_MAX = 1;
 
@@ -121,7 +125,8 @@ export class Silence {
   }
 
   #isOverdue(): boolean {
-    const lateMs = this.#quietMs - PATIENCE_MS - 2 * Math.max(this.#roundTripMs, this.#recentSlowMs());
+    const roundTripMs = Math.min(Math.max(this.#roundTripMs, this.#recentSlowMs()), ROUND_TRIP_MS_MAX);
+    const lateMs = this.#quietMs - PATIENCE_MS - 2 * roundTripMs;
     if (lateMs < 0) return false;
     return lateMs >= Math.floor(Math.min(this.#owner.uploadBytes(), UPLOAD_BYTES_MAX) / UPLOAD_BYTES_PER_MS);
   }

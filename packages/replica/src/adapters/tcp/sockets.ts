@@ -1,5 +1,6 @@
 /** Creates the plain TCP sockets between members. See tls/peer-sockets.ts for the TLS equivalent. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
+import { sharedLookup } from '@quorate/api/common/lookups';
 import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';
 import type { PeerSchemes } from './peer-schemes.js';
@@ -48,7 +49,7 @@ export function formatAddress({ host, port }: HostPort): string {
  */
 export function dialSocket(address: string): Socket {
   const { host, port } = parseAddress(address);
-  const socket = connect({ host, port, noDelay: true });
+  const socket = connect({ host, port, noDelay: true, lookup: sharedLookup });
   socket.once('connect', () => resetIfOwn(socket, address));
   return socket;
 }

@@ -6,6 +6,7 @@
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
+import { sharedLookup } from '@quorate/api/common/lookups';
 import { RareReports } from '../system/rare-reports.js';
 import { forget, later } from '../system/timers.js';
 import type { JoinToken } from '../tcp/join-token.js';
@@ -68,6 +69,7 @@ export class TlsTransport implements Transport {
     }
     const { host, port } = parseAddress(address);
     const socket = connect({
+      lookup: sharedLookup,
       host,
       port,
       // Send SNI only for host names, because SNI does not allow IP addresses.
