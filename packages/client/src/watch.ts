@@ -19,6 +19,7 @@ import {
   type WatchSettings,
 } from '@quorate/api';
 import { GRPC_CODES, SERVICES, type WatchRequest, type WatchResponse, type Event as WireEvent } from '@quorate/proto';
+import { REFUSALS } from '@quorate/proto/refusals';
 import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
@@ -140,7 +141,8 @@ export class WatchStreams {
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
-    return isPassing(error) || (isCrowdedOut && this.#cluster.isKnown) || this.#calls.renewsToken(error);
+    const isDelayed = isCrowdedOut || REFUSALS[error.refusal].passes === 'later';
+    return isPassing(error) || (isDelayed && this.#cluster.isKnown) || this.#calls.renewsToken(error);
   }
 
   async *#read(stream: Stream): AsyncGenerator<WatchBatch, void, undefined> {
@@ -173,7 +175,11 @@ export class WatchStreams {
 
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */
   #check(response: WatchResponse, endpoint: string): void {
-    if (response.canceled) throw cancellationOf(response, endpoint);
+    if (response.canceled) {
+      const cancellation = cancellationOf(response, endpoint);
+      if (REFUSALS[cancellation.refusal].isLocal) this.#calls.avoid(endpoint);
+      throw cancellation;
+    }
     const error = this.#cluster.errorOf(response, endpoint);
     if (error !== undefined) throw error;
   }

@@ -9,6 +9,8 @@ import { tryOnce } from '../src/try-once.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 
+const FULL = "too many requests and watches: this member's heap allows 1024 bytes";
+
 function clientOf(t: TestContext, server: FakeServer, options: Partial<ClientOptions> = {}): Client {
   const client = new Client({ endpoints: [server.endpoint], ...options });
   t.after(() => Promise.all([client.close(), server.stop()]));
@@ -27,6 +29,37 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     const client = clientOf(t, server, { backoffMs: 1 });
     await client.kv.put('a', '1');
     assert.equal((await failure(client.kv.put('a', '2'))).kind, 'outcome-unknown');
+  });
+
+  test('a write that the budget of release 0.7.0 has refused unread is repeated, and an evicted one is not', async (t) => {
+    const statuses = [8, 8, 0, 14];
+    const server = await fakeServer((stream) => {
+      const status = statuses.shift() ?? 0;
+      if (status === 0) succeed(stream);
+      else refuse(stream, status, FULL);
+    });
+    const { kv } = clientOf(t, server, { backoffMs: 1 });
+    await kv.put('a', '1');
+    assert.equal((await failure(kv.put('a', '2'))).kind, 'outcome-unknown');
+  });
+
+  test('a code counts whatever its text, and a code of a later release leaves the decision to the status', async (t) => {
+    const codes = ['NoRoom', 'RateLimited', 'FromTheFuture'];
+    const server = await fakeServer((stream) => {
+      const status = { 'grpc-status': 8, 'grpc-message': 'new words', 'quorate-refusal': codes.shift() };
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
+    });
+    const { kv } = clientOf(t, server, { backoffMs: 1 });
+    await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', refusal: 'RateLimited' });
+    await assert.rejects(kv.put('a', '1'), { kind: 'outcome-unknown' });
+  });
+
+  test('a watch that release 0.7.0 cancels for lack of room goes on at the next member', async (t) => {
+    const full = await answeringServer(() => ({ created: true, canceled: true, cancelReason: FULL }));
+    t.after(() => full.stop());
+    const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
+    const watch = clientOf(t, free, { endpoints: [full.endpoint, free.endpoint] }).watch({ key: 'a' });
+    assert.equal((await watch.batches().next()).value?.revision, 7);
   });
 
   test('the try-once mode repeats neither a read nor a write that was refused', async (t) => {

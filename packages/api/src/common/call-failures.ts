@@ -1,18 +1,14 @@
 /** The failure of a gRPC call, and what it says about the request's outcome. */
-import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCode } from '@quorate/proto';
+import { refusalOf, type Status } from '@quorate/proto/refusal-texts';
+import { REFUSALS } from '@quorate/proto/refusals';
 import type { Outcome } from './errors.js';
 
 // The simulator plays a server with these.
 export { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES } from '@quorate/proto';
 export { sessionLostMessage } from '@quorate/proto/tickets';
 
-/** Matches a server's or a proxy's "request too large" error. */
-export const TOO_LARGE: RegExp = /^grpc: received message .*larger than max|^HTTP status \d+: the request is larger/;
-
 /** The failure of a call. */
-export interface CallFailure {
-  readonly grpcCode: number;
-  readonly message: string;
+export interface CallFailure extends Status {
   /**
    * How far the request got:
    * - `unsent`: no server accepted the request.
@@ -27,40 +23,7 @@ export interface CallFailure {
   readonly expectsVoter?: boolean;
 }
 
-/** Status codes that guarantee the server did not apply the request. */
-const REFUSALS: ReadonlySet<number> = new Set<GrpcCode>([
-  GRPC_CODES.NOT_FOUND,
-  GRPC_CODES.ALREADY_EXISTS,
-  GRPC_CODES.PERMISSION_DENIED,
-  GRPC_CODES.FAILED_PRECONDITION,
-  GRPC_CODES.UNAUTHENTICATED,
-  GRPC_CODES.DATA_LOSS,
-]);
-
-/** Status codes that indicate an invalid request. */
-const MISTAKES: ReadonlySet<number> = new Set<GrpcCode>([
-  GRPC_CODES.INVALID_ARGUMENT,
-  GRPC_CODES.OUT_OF_RANGE,
-  GRPC_CODES.UNIMPLEMENTED,
-]);
-
-/** Additional etcd errors that guarantee that the request was not applied. They are matched by name, as their gRPC codes are ambiguous. */
-const REFUSALS_BY_NAME: ReadonlySet<EtcdErrorName> = new Set<EtcdErrorName>([
-  'NoSpace',
-  'TooManyRequests',
-  'NoLeader',
-  'Unhealthy',
-  'MemberNotEnoughStarted',
-  'NoPasswordUser',
-  'ElectionNotLeader',
-  'ElectionNoLeader',
-  'MissingElectionLeader',
-]);
-
-export function outcomeOf({ grpcCode, message, stage }: CallFailure, isRead: boolean): Outcome {
-  if (stage === 'answered' && (MISTAKES.has(grpcCode) || TOO_LARGE.test(message))) return 'invalid';
-  if (isRead || stage === 'unsent') return 'rejected';
-  if (stage === 'sent') return 'unknown';
-  const name = etcdErrorNameOf(message);
-  return REFUSALS.has(grpcCode) || (name !== undefined && REFUSALS_BY_NAME.has(name)) ? 'rejected' : 'unknown';
+export function outcomeOf(failure: CallFailure, isRead: boolean): Outcome {
+  const outcome = failure.stage === 'answered' ? REFUSALS[refusalOf(failure)].outcome : 'unknown';
+  return outcome === 'unknown' && (isRead || failure.stage === 'unsent') ? 'rejected' : outcome;
 }

@@ -1,4 +1,5 @@
 /** The error class for all store calls, whether the store runs in this process or on a server. */
+import type { RefusalCode } from '@quorate/proto/refusals';
 
 /**
  * Whether a failed request was applied.
@@ -81,6 +82,8 @@ export class StoreError extends Error {
   readonly outcome: Outcome;
   /** Oldest available revision. Set only when a watch failed because the revisions that it needs were compacted. */
   declare readonly compactRevision: number | undefined;
+  /** @internal The protocol's code, which is finer than `code`. Read it with refusalIn(). */
+  declare readonly refusal?: RefusalCode;
 
   constructor(code: AnyErrorCode, outcome: Outcome, message: string, options?: ErrorOptions) {
     super(message, options);
@@ -113,6 +116,19 @@ export const STORE_CLOSED: StoreError = new StoreError('stopped', 'rejected', 't
 /** Makes the error for a wrong argument. */
 export function invalid(message: string, cause?: unknown): StoreError {
   return new StoreError('invalid-argument', 'invalid', message, cause === undefined ? undefined : { cause });
+}
+
+/** @internal Returns the protocol's code for the error of a write that was not applied, whether a server or an embedded member refused it. */
+export function refusalIn(error: unknown): RefusalCode | undefined {
+  if (!(error instanceof StoreError) || error.outcome === 'unknown') return undefined;
+  if (error.code === 'request-too-large') return 'RequestTooLarge';
+  return error.code === 'configuration-refused' ? 'NeedsUpgrade' : error.refusal;
+}
+
+/** @internal Whether a request was refused for its size or its number of operations. A server may have lower limits than etcd's defaults. */
+export function isTooLarge(error: unknown): boolean {
+  const refusal = refusalIn(error);
+  return refusal === 'RequestTooLarge' || refusal === 'TooManyOps';
 }
 
 /** Returns the message of anything that was thrown. */

@@ -8,10 +8,8 @@ import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
 import type { Condition, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
+import { lacksExtension } from '../store/extension.js';
 import { Leases } from '../store/leases.js';
-
-/** Matches the errors of a server that lacks the reserve, or the `ttlMs` of a put. */
-const UNKNOWN_TO_SERVER = /needs cluster version|lease is provided|unknown field/;
 
 /** Sends a transaction, with the reserve if the store is full. */
 export function commit(
@@ -46,7 +44,7 @@ function again<Result>(withReserve: () => Promise<Result>): (refusal: unknown) =
     try {
       return await withReserve();
     } catch (error) {
-      throw error instanceof StoreError && UNKNOWN_TO_SERVER.test(error.message) ? refusal : error;
+      throw lacksExtension(error) ? refusal : error;
     }
   };
 }

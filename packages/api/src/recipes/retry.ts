@@ -40,13 +40,7 @@ export function isPassing(error: unknown): boolean {
  */
 export function isGap(error: unknown): boolean {
   if (!(error instanceof StoreError)) return false;
-  return error.code === 'compacted' || ('etcdName' in error && error.etcdName === 'ClusterIdMismatch');
-}
-
-/** Whether a request was refused for its size or its number of operations. A server may have lower limits than etcd's defaults. */
-export function isTooLarge(error: unknown): boolean {
-  if (!(error instanceof StoreError) || error.outcome === 'unknown') return false;
-  return error.code === 'request-too-large' || error.message.includes('too many operations');
+  return error.code === 'compacted' || error.refusal === 'ClusterIdMismatch';
 }
 
 /** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */

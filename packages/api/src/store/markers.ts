@@ -11,7 +11,7 @@
  * if one attempt comes from a process of that release. If the caller may not use the own marker, or if the request has no room for two
  * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
  */
-import { StoreError } from '../common/errors.js';
+import { isTooLarge, StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
 
@@ -58,8 +58,7 @@ export class Markers {
 /** Whether a request was not applied for a reason that one of its markers may have caused. */
 function isRefusal(error: unknown): error is StoreError {
   if (!(error instanceof StoreError) || error.outcome === 'unknown') return false;
-  const { code, message } = error;
-  return code === 'permission-denied' || code === 'request-too-large' || message.includes('too many operations');
+  return error.code === 'permission-denied' || isTooLarge(error);
 }
 
 function ownMarkerOf(once: string, changed: readonly Changed[]): Uint8Array {

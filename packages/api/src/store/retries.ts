@@ -1,5 +1,8 @@
 /** Decides which calls may be sent again. This file has no sockets and no clock, so that the simulator can run it. */
-import { etcdErrorNameOf, GRPC_CODES } from '@quorate/proto';
+
+import { GRPC_CODES } from '@quorate/proto';
+import { refusalOf } from '@quorate/proto/refusal-texts';
+import { REFUSALS } from '@quorate/proto/refusals';
 import { openingIn } from '@quorate/proto/tickets';
 import { type CallFailure, outcomeOf } from '../common/call-failures.js';
 import type { NumberedWrite, Setback, Verdict } from './numbering.js';
@@ -16,33 +19,32 @@ export interface CallFacts {
   readonly hasOtherEndpoints: boolean;
 }
 
-/** Returns whether the member could not serve the call, although another member, or the same one later, may. */
-export function isMemberUnfit({ grpcCode, message }: CallFailure, { hasOtherEndpoints }: CallFacts): boolean {
-  if (grpcCode === GRPC_CODES.UNAVAILABLE) return true;
-  return etcdErrorNameOf(message) === 'NotSupportedForLearner' && hasOtherEndpoints;
+/** Returns whether the member could not serve the call, although another member may. */
+export function isMemberUnfit(failure: CallFailure, { hasOtherEndpoints }: CallFacts): boolean {
+  const { isLocal, passes } = REFUSALS[refusalOf(failure)];
+  return isLocal && (passes === 'soon' || hasOtherEndpoints || failure.expectsVoter === true);
 }
 
 /** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */
 function mayRepeat(failure: CallFailure, call: CallFacts): boolean {
-  if (!isMemberUnfit(failure, call)) return false;
-  const name = etcdErrorNameOf(failure.message);
-  const isUnbegun = failure.stage === 'unsent' || name === 'NoLeader' || name === 'NotSupportedForLearner';
-  return isUnbegun || call.isRepeatable;
+  const mayPass = REFUSALS[refusalOf(failure)].passes === 'soon' || isMemberUnfit(failure, call);
+  return mayPass && outcomeOf(failure, call.isRepeatable) === 'rejected';
 }
 
 /** Returns what a failed attempt means for its write. Call this before decide(), which changes the write. */
 export function setbackOf(failure: CallFailure, call: CallFacts): Setback {
+  const refusal = refusalOf(failure);
   if (call.write?.ticket !== undefined && failure.stage === 'answered') {
     if (failure.isFinal === true) return { kind: 'final' };
-    if (failure.grpcCode === GRPC_CODES.UNIMPLEMENTED) return { kind: 'unsupported' };
-    const openingMs = openingIn(failure.message);
+    if (refusal === 'Unimplemented') return { kind: 'unsupported' };
+    const openingMs = refusal === 'SessionLost' ? openingIn(failure.message) : undefined;
     if (openingMs !== undefined) return { kind: 'session-lost', openingMs };
   }
   const isUnfit = isMemberUnfit(failure, call);
   if (outcomeOf(failure, call.isRepeatable) === 'unknown') return { kind: 'unknown', isPassing: isUnfit };
-  // All the writes that were in flight reach the next member at once, which may then be busy.
-  const isBusy = isUnfit || etcdErrorNameOf(failure.message) === 'TooManyRequests';
-  return { kind: 'refused', isPassing: call.write?.isInDoubt === true ? isBusy : mayRepeat(failure, call) };
+  // A write in doubt also waits for a rate limit, because giving up would leave its outcome unknown.
+  const mustWait = call.write?.isInDoubt === true && REFUSALS[refusal].passes === 'later';
+  return { kind: 'refused', isPassing: mustWait || mayRepeat(failure, call) };
 }
 
 export interface Decision {

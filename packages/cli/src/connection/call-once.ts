@@ -1,4 +1,6 @@
 /** Makes a single call of etcd's API, with one attempt at each endpoint. */
+
+import { outcomeOf } from '@quorate/api/common/call-failures';
 import { ClientError } from '@quorate/client';
 import { tryOnce } from '@quorate/client/try-once';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
@@ -9,9 +11,6 @@ import { settingsOf, storeFailure } from './client.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 import { failOver, outcomeUnknown, PROXY_FAILURES, TryNext } from './failover.js';
-
-/** Errors of the JSON gateway itself, which has not passed the request on. */
-const GATEWAY_REFUSALS: ReadonlySet<string> = new Set(['this member is starting', 'too many calls under way']);
 
 /**
  * Makes one call, at the first endpoint that serves it. The call carries the password, because a token needs a login at a voter with a
@@ -51,7 +50,7 @@ async function callAsJson<Request, Response>(
     body: method.request.toJson(request),
     isRepeatable,
   } as const;
-  const { status, body } = await attempt(reach, address, call);
+  const { status, body, refusal } = await attempt(reach, address, call);
   let failure: { readonly code?: unknown; readonly message?: unknown } = {};
   try {
     if (status === 200) return method.response.fromJson(JSON.parse(body));
@@ -61,15 +60,14 @@ async function callAsJson<Request, Response>(
   }
   const { code: grpcCode, message } = failure;
   if (typeof grpcCode !== 'number' || typeof message !== 'string') {
+    // A full member refuses in plain text, before its gateway sees the request.
+    if (refusal === 'NoRoom') throw new TryNext(`${address}: ${plainMessage(body.trim())}`);
     if (!PROXY_FAILURES.has(status)) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
     const outcome = isRepeatable ? 'rejected' : 'unknown';
     throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
   }
-  if (GATEWAY_REFUSALS.has(message)) throw new TryNext(`${address}: ${message}`);
-  // gRPC's codes for a refusal map to the HTTP statuses below 500, apart from those of a canceled or aborted call.
-  const isRejected =
-    isRepeatable || (status < 500 && grpcCode !== GRPC_CODES.CANCELED && grpcCode !== GRPC_CODES.ABORTED);
-  throw attemptFailure(address, new ClientError(grpcCode, isRejected ? 'rejected' : 'unknown', message));
+  const outcome = outcomeOf({ grpcCode, message, refusal, stage: 'answered' }, isRepeatable);
+  throw attemptFailure(address, new ClientError(grpcCode, outcome, message, { refusal }));
 }
 
 function attemptFailure(address: string, error: ClientError): Error {

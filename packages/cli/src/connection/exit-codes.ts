@@ -5,13 +5,17 @@ import { EXIT, type ExitCode } from '../common/io.js';
 /** `once` is callOnce(), `admin` is clientFailure(), and `backup` is the choice of a backup's source. */
 export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
 
-type Failure = Partial<Pick<ClientError, 'etcdName' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
+type Failure = Partial<Pick<ClientError, 'refusal' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
 type Cause = NonNullable<Failure[Exclude<keyof Failure, 'kind'>]> | 'any';
 
 /** The first row that matches counts. Without a row, the kind of the error decides. */
 const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode | 'by kind'])[] = [
   // The member has not begun the request, so callOnce() may send even a write to the next one.
-  ['once', ['NoLeader', 'TooManyRequests', 'NotSupportedForLearner'], EXIT.unavailable],
+  [
+    'once',
+    ['NoLeader', 'NoRoom', 'Starting', 'TooManyRequests', 'RateLimited', 'NotSupportedForLearner'],
+    EXIT.unavailable,
+  ],
   // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
   ['once', ['RESOURCE_EXHAUSTED', 'DATA_LOSS'], EXIT.failed],
   ['admin', ['invalid'], EXIT.usage],
@@ -24,8 +28,8 @@ const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode |
   ['http', ['any'], EXIT.failed],
 ];
 
-export function exitCodeOf(group: CommandGroup, { kind, etcdName, outcome, grpcName, status }: Failure): ExitCode {
-  const found = [etcdName, outcome, grpcName, status, 'any'];
+export function exitCodeOf(group: CommandGroup, { kind, refusal, outcome, grpcName, status }: Failure): ExitCode {
+  const found = [refusal, outcome, grpcName, status, 'any'];
   const row = EXIT_CODES.find(([of, causes]) => of === group && causes.some((cause) => found.includes(cause)));
   if (row !== undefined && row[2] !== 'by kind') return row[2];
   if (kind === 'unavailable') return EXIT.unavailable;

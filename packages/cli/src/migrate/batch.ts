@@ -92,7 +92,7 @@ export class Batch {
 
 /** The target's limit is etcd's own, or that of gRPC for a still larger request. */
 function isTooLarge(error: unknown): boolean {
-  return error instanceof ClientError && /request is too large|message larger than max/.test(error.message);
+  return error instanceof ClientError && error.code === 'request-too-large';
 }
 
 function tooLarge(key: Buffer, bytes: number, cause: unknown): MigrationFailure {

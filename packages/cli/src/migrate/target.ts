@@ -7,6 +7,7 @@ import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError, type KeyValue, type Operation, op, when } from '@quorate/client';
 import { type MessageInit, type PutRequest, SERVICES } from '@quorate/proto';
+import { REFUSALS } from '@quorate/proto/refusals';
 import { MigrationFailure } from './failure.js';
 
 /** Key of the progress marker, which exists only during the migration. The source must not have a key of this name. */
@@ -141,8 +142,8 @@ export async function persistently<T>(
 
 function isPassing(error: unknown): boolean {
   if (!(error instanceof ClientError)) return false;
-  const { grpcName, etcdName, outcome } = error;
-  if (etcdName === 'TooManyRequests') return true;
+  const { grpcName, refusal, outcome } = error;
+  if (refusal === 'RateLimited' || REFUSALS[refusal].passes === 'soon') return true;
   return outcome !== 'invalid' && ['UNAVAILABLE', 'DEADLINE_EXCEEDED', 'INTERNAL'].includes(grpcName);
 }
 

@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { type Client, ClientError, type Permission } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
+import type { RefusalCode } from '@quorate/proto/refusals';
 
 const PASSWORD_BYTES = 15;
 const END_OF_KEYS = Buffer.of(0);
@@ -42,7 +43,7 @@ export async function copyUsers(
   const withoutPassword: string[] = [];
   for (const user of await source.auth.users()) {
     if (!known.has(user)) {
-      const hasNone = mayProbe && (await loginRefusal(source, user)).includes('no password user');
+      const hasNone = mayProbe && (await loginRefusal(source, user)) === 'NoPasswordUser';
       const password = hasNone ? undefined : randomBytes(PASSWORD_BYTES).toString('base64url');
       if (password === undefined) withoutPassword.push(user);
       else keep(user, password);
@@ -60,11 +61,11 @@ async function asksForUsers(source: Client): Promise<boolean> {
     return (await source.auth.status()).enabled;
   } catch (error) {
     if (!(error instanceof ClientError) || error.grpcName !== 'UNIMPLEMENTED') throw error;
-    return !(await loginRefusal(source, '')).includes('authentication is not enabled');
+    return (await loginRefusal(source, '')) !== 'AuthNotEnabled';
   }
 }
 
-/** Detects Quorate by sending an invalid put request. etcd rejects the request too, but only Quorate's error mentions `ttl_ms`. */
+/** Detects Quorate by sending an invalid put request. etcd rejects the request too, but with one of its own errors. */
 async function isQuorate(source: Client): Promise<boolean> {
   const request = { key: Buffer.from('quorate/probe'), lease: 1n, ignoreLease: true, ignoreValue: true, ttlMs: 1 };
   try {
@@ -72,21 +73,21 @@ async function isQuorate(source: Client): Promise<boolean> {
     return false;
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
-    return error.message.includes('ttl_ms');
+    return error.refusal === 'Invalid';
   }
 }
 
 /**
- * Tries to log in with an empty password. Returns the error message, or '' on success. etcd offers no other way to detect that a user has
+ * Tries to log in with an empty password. Returns the error's code, or undefined on success. etcd offers no other way to detect that a user has
  * no password.
  */
-async function loginRefusal(source: Client, name: string): Promise<string> {
+async function loginRefusal(source: Client, name: string): Promise<RefusalCode | undefined> {
   try {
     await source.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name });
-    return '';
+    return undefined;
   } catch (error) {
-    if (error instanceof ClientError && /authentication (failed|is not enabled)|failed logins/.test(error.message))
-      return error.message;
+    const expected: readonly RefusalCode[] = ['AuthFailed', 'NoPasswordUser', 'AuthNotEnabled', 'LoginThrottled'];
+    if (error instanceof ClientError && expected.includes(error.refusal)) return error.refusal;
     throw error;
   }
 }

@@ -11,6 +11,8 @@ import {
   parseJson,
   SERVICES,
 } from '@quorate/proto';
+import type { Status } from '@quorate/proto/refusal-texts';
+import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
 
@@ -31,6 +33,7 @@ interface Answer {
   readonly code?: unknown;
   readonly grpc_code?: unknown;
   readonly message?: unknown;
+  readonly refusal?: string;
 }
 
 /** A call in progress. */
@@ -44,8 +47,6 @@ interface Exchange {
 }
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Errors that can be fixed by fetching a new auth token. The request was not applied, so a retry is safe. */
-const TOKEN_ERRORS: ReadonlySet<unknown> = new Set(['InvalidAuthToken', 'AuthOldRevision', 'UserEmpty']);
 
 export class HttpCalls {
   readonly #options: HttpOptions;
@@ -128,7 +129,7 @@ export class HttpCalls {
 
   /** Discards the auth token if the error says that it is invalid. Returns true if the request can be retried with a new token. */
   renewsToken(error: unknown): boolean {
-    if (this.#options.auth === undefined || !(error instanceof ClientError) || !TOKEN_ERRORS.has(error.etcdName))
+    if (this.#options.auth === undefined || !(error instanceof ClientError) || !needsNewToken(error.refusal))
       return false;
     // Many calls may fail with the same stale token. If a login is already in progress, do not start another one.
     if (!this.#isLoggingIn) this.#token = undefined;
@@ -177,10 +178,11 @@ export class HttpCalls {
     const response = await overNetwork(sent, isQuestion, endpoint);
     if (response.ok) return response;
     const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
-    const failure = failureOf(answer) ??
+    const failure: Status = failureOf(answer) ??
       oversizeOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
     const expectsVoter = this.#hasMetVoter || this.#options.endpoints.length > 1;
-    throw clientError({ ...failure, stage: 'answered', expectsVoter }, isQuestion, endpoint);
+    const refusal = response.headers.get(REFUSAL_TRAILER) ?? failure.refusal;
+    throw clientError({ ...failure, refusal, stage: 'answered', expectsVoter }, isQuestion, endpoint);
   }
 
   #authenticated(): Promise<string | undefined> {
@@ -205,17 +207,17 @@ export class HttpCalls {
 function read<Response>(codec: Codec<Response>, line: string, endpoint: string): Response {
   const answer = answerOf(line);
   if (answer.error !== undefined) {
-    const { grpcCode, message } = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
-    throw new ClientError(grpcCode, 'rejected', message, { endpoint });
+    const { grpcCode, message, refusal } = failureOf(answer) ?? { grpcCode: GRPC_CODES.UNKNOWN, message: line };
+    throw new ClientError(grpcCode, 'rejected', message, { endpoint, refusal });
   }
   return codec.fromJson(answer.result ?? answer);
 }
 
 /** Extracts the error from a gateway response, if any. Streaming responses wrap the error in an `error` field. */
-function failureOf(answer: Answer): { readonly grpcCode: number; readonly message: string } | undefined {
+function failureOf(answer: Answer): Status | undefined {
   const failure: Answer = typeof answer.error === 'object' && answer.error !== null ? answer.error : answer;
-  const { code: grpcCode = failure.grpc_code, message } = failure;
-  return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message } : undefined;
+  const { code: grpcCode = failure.grpc_code, message, refusal } = failure;
+  return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message, refusal } : undefined;
 }
 
 /** Turns a failure of fetch(), or of reading its response, into a ClientError. */

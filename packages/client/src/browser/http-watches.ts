@@ -224,9 +224,8 @@ export class HttpWatches {
 
   #isTransient(subscriber: Subscriber, error: unknown): boolean {
     if (!(error instanceof StoreError)) return false;
-    // `busy` means that the server has too many watches. Retry a resumed watch, because the server may still be counting the watches of the
-    // stream that this client has just left. A new watch fails instead.
-    if (error.code === 'busy') return this.#established.has(subscriber);
+    // A rate limit fails a new watch, but must not end one that only moves to another stream.
+    if (error.code === 'busy' && this.#established.has(subscriber)) return true;
     return (
       error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)
     );

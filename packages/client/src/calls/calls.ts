@@ -8,7 +8,6 @@ import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
 import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
 import {
-  etcdErrorNameOf,
   GRPC_CODES,
   type MessageInit,
   type Method,
@@ -17,6 +16,7 @@ import {
   type ResponseHeader,
   SERVICES,
 } from '@quorate/proto';
+import { refusalOf } from '@quorate/proto/refusal-texts';
 import { TICKET_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
@@ -187,8 +187,8 @@ export class Calls {
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
-  renewsToken({ etcdName }: ClientError): boolean {
-    return this.#tokens.renew(etcdName);
+  renewsToken({ refusal }: ClientError): boolean {
+    return this.#tokens.renew(refusal);
   }
 
   /** Makes later calls go to another member, if they would go to this endpoint's. */
@@ -272,7 +272,7 @@ export class Calls {
       const response = await sent;
       if (!isBehind(response.header, mark)) return response;
     } catch (error) {
-      const isFuture = error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'FutureRevision';
+      const isFuture = error instanceof AttemptFailure && refusalOf(error.failure) === 'FutureRevision';
       if (!isFuture || (request.revision ?? 0) > mark.revision) throw error;
     }
     if (!connection.isOpen) throw notOpen(connection);
@@ -344,7 +344,7 @@ export class Calls {
     try {
       return (await this.#ask(connection, method, request, undefined, this.settings.callTimeoutMs)).token;
     } catch (error) {
-      if (error instanceof AttemptFailure && etcdErrorNameOf(error.message) === 'AuthNotEnabled') return undefined;
+      if (error instanceof AttemptFailure && refusalOf(error.failure) === 'AuthNotEnabled') return undefined;
       throw error;
     }
   }
@@ -394,7 +394,7 @@ export class Calls {
       onClose: (failure) => {
         this.#endStream(call);
         if (failure === undefined) return;
-        this.#tokens.renew(etcdErrorNameOf(failure.message));
+        this.#tokens.renew(refusalOf(failure));
         if (isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true))) void this.#endpoints.avoid(connection);
       },
     });

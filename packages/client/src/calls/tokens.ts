@@ -1,13 +1,6 @@
 /** Caches the auth token that all calls share, and fetches a new token when the server rejects it. */
-import type { EtcdErrorName } from '@quorate/proto';
+import { needsNewToken, type RefusalCode } from '@quorate/proto/refusals';
 import type { Connection } from '../transport/connection.js';
-
-/** Errors that can be fixed by fetching a new auth token. The request was not applied, so a retry is safe. */
-const TOKEN_ERRORS: ReadonlySet<EtcdErrorName | undefined> = new Set<EtcdErrorName>([
-  'InvalidAuthToken',
-  'AuthOldRevision',
-  'UserEmpty',
-]);
 
 /** An auth token, or undefined if authentication is not in use. */
 export type Token = string | undefined;
@@ -48,8 +41,8 @@ export class Tokens {
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
-  renew(error: EtcdErrorName | undefined): boolean {
-    if (this.#fetch === undefined || !TOKEN_ERRORS.has(error)) return false;
+  renew(error: RefusalCode): boolean {
+    if (this.#fetch === undefined || !needsNewToken(error)) return false;
     this.#isKnown = false;
     return true;
   }

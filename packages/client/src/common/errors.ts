@@ -1,8 +1,10 @@
 /** The client's error class. Each error's `outcome` says whether the request may have been applied. */
 
 import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/api';
-import { type CallFailure, outcomeOf, TOO_LARGE } from '@quorate/api/common/call-failures';
+import { type CallFailure, outcomeOf } from '@quorate/api/common/call-failures';
 import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
+import { refusalOf, type Status } from '@quorate/proto/refusal-texts';
+import { REFUSALS, type RefusalCode } from '@quorate/proto/refusals';
 
 export type { Outcome } from '@quorate/api';
 export type { CallFailure };
@@ -10,6 +12,8 @@ export type { CallFailure };
 export interface ClientErrorDetails extends ErrorOptions {
   readonly endpoint?: string | undefined;
   readonly compactRevision?: number | undefined;
+  /** @internal */
+  readonly refusal?: string | undefined;
 }
 
 /** The error thrown when a call, stream, lease or watch fails. */
@@ -22,14 +26,17 @@ export class ClientError extends StoreError {
   readonly endpoint: string | undefined;
   /** Oldest available revision. Set only when a watch failed because its start revision was compacted. */
   override readonly compactRevision: number | undefined;
+  /** @internal */
+  override readonly refusal: RefusalCode;
 
   constructor(grpcCode: number, outcome: Outcome, message: string, details: ClientErrorDetails = {}) {
-    const etcdName = etcdErrorNameOf(message);
+    const refusal = refusalOf({ grpcCode, message, refusal: details.refusal });
     const cause = details.cause === undefined ? {} : { cause: details.cause };
-    super(codeOf(grpcCode, etcdName, message), outcome, message, cause);
+    super(CODES_BY_REFUSAL[refusal] ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'], outcome, message, cause);
     this.name = 'ClientError';
     this.grpcCode = grpcCode;
-    this.etcdName = etcdName;
+    this.refusal = refusal;
+    this.etcdName = etcdErrorNameOf(message);
     this.endpoint = details.endpoint;
     this.compactRevision = details.compactRevision;
   }
@@ -45,8 +52,10 @@ class JoiningError extends ClientError {
   override readonly code: AnyErrorCode = 'unavailable';
 }
 
-/** Maps etcd error names to StoreError codes, so that remote and embedded stores report the same codes. */
-const CODES_BY_NAME: Partial<Record<EtcdErrorName, AnyErrorCode>> = {
+/** Maps refusals to StoreError codes, so that remote and embedded stores report the same codes. */
+const CODES_BY_REFUSAL: Partial<Record<RefusalCode, AnyErrorCode>> = {
+  NoRoom: 'busy',
+  AnswerTooLarge: 'answer-too-large',
   EmptyKey: 'key-empty',
   RequestTooLarge: 'request-too-large',
   Compacted: 'compacted',
@@ -81,15 +90,6 @@ const CODES: Readonly<Record<GrpcCodeName, AnyErrorCode>> = {
   UNAUTHENTICATED: 'denied',
 };
 
-/** Matches Quorate's error for a write that was applied, but whose response is too large. */
-const ANSWER_TOO_LARGE = /^etcdserver: applied, but its answer has /;
-
-function codeOf(grpcCode: number, etcdName: EtcdErrorName | undefined, message: string): AnyErrorCode {
-  if (TOO_LARGE.test(message)) return 'request-too-large';
-  if (ANSWER_TOO_LARGE.test(message)) return 'answer-too-large';
-  return (etcdName && CODES_BY_NAME[etcdName]) ?? CODES[GRPC_NAMES.get(grpcCode) ?? 'UNKNOWN'];
-}
-
 const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
   Object.entries(GRPC_CODES).map(([name, code]) => [code, name as GrpcCodeName]),
 );
@@ -98,25 +98,26 @@ const GRPC_NAMES: ReadonlyMap<number, GrpcCodeName> = new Map(
  * Creates the error for a failed call. If the call only reads, its outcome is never 'unknown', because it cannot have changed anything.
  */
 export function clientError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {
-  const { grpcCode, message, cause } = failure;
-  const isJoining = failure.expectsVoter === true && etcdErrorNameOf(message) === 'NotSupportedForLearner';
+  const { grpcCode, message, cause, refusal } = failure;
+  const isJoining = failure.expectsVoter === true && refusalOf(failure) === 'NotSupportedForLearner';
   return new (isJoining ? JoiningError : ClientError)(grpcCode, outcomeOf(failure, isRead), message, {
     endpoint,
     cause,
+    refusal,
   });
 }
 
 /** Returns whether the error is transient, so that a retry may succeed, perhaps at another member. */
 export function isPassing(error: ClientError): boolean {
-  const { grpcCode } = error;
-  return grpcCode === GRPC_CODES.UNAVAILABLE || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
+  const { grpcCode, refusal } = error;
+  return REFUSALS[refusal].passes === 'soon' || grpcCode === GRPC_CODES.INTERNAL || error instanceof JoiningError;
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
-export function oversizeOf(httpStatus: number): Pick<CallFailure, 'grpcCode' | 'message'> | undefined {
+export function oversizeOf(httpStatus: number): Status | undefined {
   if (httpStatus !== 413 && httpStatus !== 431) return undefined;
   const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy before it, allows`;
-  return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message };
+  return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message, refusal: 'RequestTooLarge' };
 }
 
 /** Makes the error for a request that is invalid and was not sent. */

@@ -2,18 +2,16 @@
 import type { KeyRange, WatchEvent, WatchSettings } from '@quorate/api';
 import {
   ETCD_ERRORS,
-  etcdErrorNameOf,
   GRPC_CODES,
   type MessageInit,
   type WatchCreateRequest,
   type WatchResponse,
   type Event as WireEvent,
 } from '@quorate/proto';
+import { refusalOf, statusOfCancellation } from '@quorate/proto/refusal-texts';
+import { REFUSALS } from '@quorate/proto/refusals';
 import { ClientError } from './errors.js';
 import { keyValueOf } from './results.js';
-
-/** Prefix that Go's error formatting adds to some of etcd's `cancelReason` messages. */
-const GO_ERROR_PREFIX = /^rpc error: code = \w+ desc = /;
 
 export function createRequestOf(
   { key, rangeEnd }: KeyRange,
@@ -38,19 +36,18 @@ export function eventsOf(events: readonly WireEvent[]): readonly WatchEvent[] {
 }
 
 /** Returns the error for a watch that the server refused or canceled. */
-export function cancellationOf({ compactRevision, cancelReason }: WatchResponse, endpoint?: string): ClientError {
+export function cancellationOf(
+  { compactRevision, cancelReason, refusal }: WatchResponse,
+  endpoint?: string,
+): ClientError {
   if (compactRevision > 0) {
     const message = 'etcdserver: mvcc: required revision has been compacted';
     return new ClientError(GRPC_CODES.OUT_OF_RANGE, 'invalid', message, { endpoint, compactRevision });
   }
-  const reason = cancelReason.replace(GO_ERROR_PREFIX, '') || 'etcdserver: watch canceled';
-  // This member has no leader. Report a transient error, so that the watch tries another member.
-  if (reason.includes('etcdserver: no leader')) {
-    return new ClientError(GRPC_CODES.UNAVAILABLE, 'rejected', reason, { endpoint });
-  }
-  const name = etcdErrorNameOf(reason);
-  const grpcCode = name === undefined ? GRPC_CODES.INVALID_ARGUMENT : ETCD_ERRORS[name].grpcCode;
-  return new ClientError(grpcCode, 'invalid', reason, { endpoint });
+  const status = statusOfCancellation(cancelReason, refusal);
+  const code = refusalOf(status);
+  const outcome = REFUSALS[code].passes === 'never' ? 'invalid' : 'rejected';
+  return new ClientError(status.grpcCode, outcome, status.message, { endpoint, refusal: code });
 }
 
 /** Notices that a watch has reconnected to another cluster, where its revision means nothing. */

@@ -1,18 +1,14 @@
 /** Decodes the headers and trailers of one connection's responses. A cache avoids decoding identical blocks twice. */
 import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
+import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { FINAL_TRAILER } from '@quorate/proto/tickets';
-import { oversizeOf } from '../common/errors.js';
+import { type CallFailure, oversizeOf } from '../common/errors.js';
 
 /** Limit on a response's header block, both encoded and decoded. */
 export const HEADER_BYTES_MAX: number = 1024 * 1024;
 
-export interface Status {
-  readonly grpcCode: number;
-  readonly message: string;
-  /** See CallFailure.isFinal. */
-  readonly isFinal?: boolean;
-}
+export type Status = Pick<CallFailure, 'grpcCode' | 'message' | 'refusal' | 'isFinal'>;
 
 /** The content of a header block. */
 export interface ResponseHead {
@@ -69,7 +65,7 @@ function headOf(fields: readonly string[]): ResponseHead {
   let isGrpc = false;
   let code: string | undefined;
   let message = '';
-  let isFinal = false;
+  const own: { isFinal?: true; refusal?: string } = {};
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at];
     const value = fields[at + 1] as string;
@@ -77,11 +73,12 @@ function headOf(fields: readonly string[]): ResponseHead {
     else if (name === 'content-type') isGrpc = value.startsWith('application/grpc');
     else if (name === 'grpc-status') code = value;
     else if (name === 'grpc-message') message = value;
-    else if (name === FINAL_TRAILER) isFinal = true;
+    else if (name === FINAL_TRAILER) own.isFinal = true;
+    else if (name === REFUSAL_TRAILER) own.refusal = value;
   }
   if (code === undefined) return { httpStatus, isGrpc, status: undefined };
   const grpcCode = /^\d{1,9}$/.test(code) ? Number(code) : GRPC_CODES.UNKNOWN;
-  return { httpStatus, isGrpc, status: { grpcCode, message: decodeMessage(message), ...(isFinal && { isFinal }) } };
+  return { httpStatus, isGrpc, status: { grpcCode, message: decodeMessage(message), ...own } };
 }
 
 /** Decodes percent-encoded UTF-8. Returns malformed input unchanged. */

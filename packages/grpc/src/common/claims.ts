@@ -29,6 +29,8 @@ export interface ClaimedHead {
 
 /** Makes the claims of one connection. */
 export interface Accountant {
+  /** Returns the trailers of a call that ends for lack of room. `isUnread` says that no handler has seen a request of that call. */
+  trailersOf?(isUnread: boolean): readonly (readonly [name: string, value: string])[];
   /** Returns the reason instead if there is no room. */
   claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): Claim | string;
   /** Returns an empty claim for a buffer of the connection itself. */

@@ -5,7 +5,7 @@
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';
-import type { Claim } from '../common/claims.js';
+import type { Accountant, Claim } from '../common/claims.js';
 import type { Limits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
@@ -46,6 +46,7 @@ export interface CallOwner {
   readonly peer: string;
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
+  readonly accountant: Accountant | undefined;
   /**
    * Adds `bytes` to the connection's count of buffered bytes; a negative value releases bytes. Returns false and adds nothing if the count
    * would exceed `heldBytesMax`.
@@ -343,11 +344,11 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
    * Ends the call with the given status, even if the handler has already set one. Drops queued messages so that the status goes out at
    * once.
    */
-  abort(code: GrpcStatus, message: string, reason: CancelReason): void {
+  abort(code: GrpcStatus, message: string, reason: CancelReason, metadata?: MetadataFields): void {
     if (this.isLocalClosed || this.isGone) return;
     const wasEnding = this.isEnding;
     this.owner.sender.drop(this);
-    this.owner.sender.end(this, { code, message, metadata: undefined });
+    this.owner.sender.end(this, { code, message, metadata });
     if (!wasEnding) this.cancelled(reason);
   }
 
@@ -355,8 +356,17 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   evict(reason: string): void {
     // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream again.
     const isUnserved = this.messages === 0 && this.head.method?.kind === 'unary';
-    this.abort(isUnserved ? GrpcStatus.resourceExhausted : GrpcStatus.unavailable, reason, 'protocol');
+    this.abort(
+      isUnserved ? GrpcStatus.resourceExhausted : GrpcStatus.unavailable,
+      reason,
+      'protocol',
+      this.noRoomTrailers,
+    );
     if (!this.isGone) this.owner.stopClient(this);
+  }
+
+  get noRoomTrailers(): readonly (readonly [string, string])[] | undefined {
+    return this.owner.accountant?.trailersOf?.(this.messages === 0);
   }
 
   /** Tells the handler that the server has answered in its place. */
@@ -440,6 +450,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
         GrpcStatus.resourceExhausted,
         'grpc: too many incomplete messages on this connection',
         'protocol',
+        this.noRoomTrailers,
       );
     }
     this.claim?.progress(end - start);

@@ -119,7 +119,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #owner: ConnectionOwner;
   readonly #socket: Socket;
   readonly #onHttp: HttpHandler | undefined;
-  readonly #accountant: Accountant | undefined;
+  readonly accountant: Accountant | undefined;
   readonly #buffers: BufferClaims | undefined;
   readonly #output: Output;
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
@@ -167,8 +167,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.pool = owner.pool;
     this.memory = owner.memory;
     this.#socket = socket;
-    this.#accountant = owner.accountantOf?.(socket);
-    this.#buffers = this.#accountant && new BufferClaims(this.#accountant, this);
+    this.accountant = owner.accountantOf?.(socket);
+    this.#buffers = this.accountant && new BufferClaims(this.accountant, this);
     this.peer = `${socket.remoteAddress ?? ''}:${socket.remotePort ?? 0}`;
     this.certificateName = certificateName;
     this.#nowMs = owner.now();
@@ -291,7 +291,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Returns false if the call has ended for lack of room. */
   #claim(call: ServerCall, headBytes: number, claimant: Claimant): boolean {
-    const claim = this.#accountant?.claimCall(call.head, headBytes, this.#nowMs, claimant);
+    const claim = this.accountant?.claimCall(call.head, headBytes, this.#nowMs, claimant);
     if (typeof claim === 'string') {
       this.#owner.counters.callsRefused += 1;
       claimant.evict(claim);

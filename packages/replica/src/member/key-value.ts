@@ -80,5 +80,6 @@ const REJECTIONS: ReadonlySet<StoreErrorCode> = new Set(['too-many-keys', 'no-sp
 export function storeError(response: ErrorResponse): QuorateError {
   const [code, message] = STORE_ERRORS[response.code];
   const outcome = REJECTIONS.has(response.code) ? 'rejected' : 'invalid';
-  return new QuorateError(code, outcome, message);
+  const error = new QuorateError(code, outcome, message);
+  return response.code === 'too-many-operations' ? Object.assign(error, { refusal: 'TooManyOps' as const }) : error;
 }

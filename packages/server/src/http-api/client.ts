@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { asciiHost } from '@quorate/replica/machine';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import onDemand from '../common/on-demand.cjs';
@@ -30,6 +31,8 @@ export interface ClientRequest {
 export interface ClientResponse {
   readonly status: number;
   readonly body: string;
+  /** The code of an error of the JSON gateway. */
+  readonly refusal?: string;
 }
 
 export type FailureKind =
@@ -115,10 +118,11 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         });
         incoming.once('error', fail);
         incoming.once('end', () => {
+          const refusal = incoming.headers[REFUSAL_TRAILER];
           const answer = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString() };
           if (answer.status === 400 && answer.body.trim() === HTTPS_ONLY_TEXT) {
             reject(new RequestFailure('unreachable', `${address}: ${NEEDS_TLS}`, { isTlsMismatch: true }));
-          } else resolve(answer);
+          } else resolve(typeof refusal === 'string' ? { ...answer, refusal } : answer);
         });
       },
     );

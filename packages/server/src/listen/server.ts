@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { Server as NetServer, type Socket } from 'node:net';
+import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { listenAtHost } from '@quorate/replica/machine';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { Budget } from '../budget/budget.js';
@@ -270,6 +271,7 @@ export class HttpServer implements ConnectionsOwner {
     incoming.url = originForm(incoming.url ?? '/');
     const refusal = this.claims.admit(incoming, outgoing);
     if (refusal !== undefined) {
+      outgoing.setHeader(REFUSAL_TRAILER, 'NoRoom' satisfies RefusalCode);
       new NodeExchange(this, incoming, outgoing).turnAway(refusal);
       return;
     }

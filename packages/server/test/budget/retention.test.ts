@@ -266,7 +266,7 @@ test('a stream that loses its permission stays charged until its handler has end
   const duplex = { onMessage: () => {}, onHalfClose: () => {}, end: () => {} };
   const stream = new JudgedStream(duplex as never, { claim: { pin } } as never, undefined as never);
   stream.begin(() => {}, undefined);
-  stream.refuse({ code: 7, message: 'denied' });
+  stream.refuse({ code: 7, refusal: 'PermissionDenied', message: 'denied' });
   assert.equal(pins, 1);
   stream.end();
   assert.equal(pins, 0);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { ClientError } from '@quorate/client';
-import { GRPC_CODES } from '@quorate/proto';
+import { etcdErrorNameOf, GRPC_CODES } from '@quorate/proto';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
 import { errorFailure } from '../../src/etcd/common/errors.js';
 
@@ -49,7 +49,8 @@ for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   test(`${code} is told as "${text}"`, () => {
     const error = new QuorateError(code as ErrorCode, 'rejected', 'message');
     const status = code === 'answer-too-large' && { httpStatus: 413 };
-    assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], message: text, ...status });
+    const refusal = status ? 'AnswerTooLarge' : etcdErrorNameOf(text);
+    assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], refusal, message: text, ...status });
   });
 }
 

@@ -13,7 +13,7 @@ test('the audit log has the denial of a stream that is older than the log', () =
   const audit = { isOff: true, record: (entry: AuditEntry) => void entries.push(entry) };
   let deny: (() => void) | undefined;
   const plain = stream(SERVICES['etcdserverpb.Watch'].Watch, (duplex) => {
-    deny = () => duplex.end({ code: GRPC_CODES.PERMISSION_DENIED, message: 'denied' });
+    deny = () => duplex.end({ code: GRPC_CODES.PERMISSION_DENIED, refusal: 'PermissionDenied', message: 'denied' });
   });
   const callers = new Callers(() => NO_RIGHTS, CALLER_DEFAULTS);
   const [served] = switched([plain], audit, (all) => audited(all, callers, audit, assert.ifError));

@@ -1,9 +1,8 @@
 /** Adds any number of jobs, in as few transactions as the store's limits allow. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { budget } from '../../common/bounds.js';
-import { StoreError } from '../../common/errors.js';
+import { isTooLarge, StoreError } from '../../common/errors.js';
 import type { BasicStore } from '../../store/basic-store.js';
-import { isTooLarge } from '../retry.js';
 import { type Addition, type AddResult, addJobs } from './adding.js';
 import type { QueueKeys } from './keys.js';
 

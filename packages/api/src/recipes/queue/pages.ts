@@ -9,12 +9,12 @@ import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { prefixRange } from '../../arguments/selection.js';
 import { textOf } from '../../arguments/values.js';
+import { isTooLarge } from '../../common/errors.js';
 import { idOf, octets } from '../../common/octets.js';
 import type { KeyValue, RangeResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { Extension } from '../../store/extension.js';
 import { firstOf } from '../results.js';
-import { isTooLarge } from '../retry.js';
 import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
 
 /** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */

@@ -18,7 +18,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
 };
 
 /** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
-const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, message: 'auth: verifying-only mode' };
+const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, refusal: 'Failed', message: 'auth: verifying-only mode' };
 
 /** Ignoring the field would set the empty password, where the caller means to set a secret one. */
 const ONLY_HASHED = 'hashedPassword is not supported: send password';
@@ -169,7 +169,11 @@ export class AuthService {
       if (!result.ok && result.code === 'configuration-refused') {
         // `configuration-refused` has two causes here: the users and roles take up too much space, or some member runs a release that does
         // not support users.
-        reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, message: `etcdserver: ${result.message}` });
+        reply.fail({
+          code: GRPC_CODES.FAILED_PRECONDITION,
+          refusal: 'Rejected',
+          message: `etcdserver: ${result.message}`,
+        });
       } else if (!result.ok && result.code === 'invalid-argument') reply.fail(invalidArgument(result.message));
       else if (!result.ok) reply.fail(memberFailure(result));
       else if (result.value.kind === 'error') reply.fail(storeFailure(result.value.code));

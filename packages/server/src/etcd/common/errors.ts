@@ -1,12 +1,16 @@
 /** Translates errors of the member and its store into etcd's errors [E44]. */
 import { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES, MessageTooLargeError } from '@quorate/proto';
+import type { RefusalCode } from '@quorate/proto/refusals';
 import { UPDATE_REFUSALS, type UpdateRefusal } from '@quorate/proto/updates';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
 import type { StoreErrorCode } from '@quorate/store';
 import type { Reply, RpcFailure } from './service.js';
 
 const FAILURES: Readonly<Record<EtcdErrorName, RpcFailure>> = Object.fromEntries(
-  Object.entries(ETCD_ERRORS).map(([name, { grpcCode, text }]) => [name, { code: grpcCode, message: text }]),
+  Object.entries(ETCD_ERRORS).map(([name, { grpcCode, text }]) => [
+    name,
+    { code: grpcCode, refusal: name, message: text },
+  ]),
 ) as Record<EtcdErrorName, RpcFailure>;
 
 export function etcdFailure(name: EtcdErrorName): RpcFailure {
@@ -14,7 +18,7 @@ export function etcdFailure(name: EtcdErrorName): RpcFailure {
 }
 
 /** The error for a call whose handler has thrown. It hides the cause, which belongs in the member's log. */
-export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, message: 'internal error' };
+export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: 'internal error' };
 
 type OwnErrorCode = UpdateRefusal | 'session-lost' | 'result-not-kept';
 
@@ -56,7 +60,8 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdE
 /** Maps a store error to an etcd error. The errors of increments, merges and tickets have no etcd equivalent. */
 export function storeFailure(code: StoreErrorCode): RpcFailure {
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
-  if (code === 'session-lost') return { code: GRPC_CODES.FAILED_PRECONDITION, message: 'etcdserver: session lost' };
+  if (code === 'session-lost')
+    return { code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'SessionLost', message: 'etcdserver: session lost' };
   if (code === 'result-not-kept')
     return memberFailure({
       code: 'answer-too-large',
@@ -66,8 +71,8 @@ export function storeFailure(code: StoreErrorCode): RpcFailure {
 }
 
 /** An InvalidArgument error for requests that use a Quorate extension. */
-export function invalidArgument(reason: string): RpcFailure {
-  return { code: GRPC_CODES.INVALID_ARGUMENT, message: `etcdserver: ${reason}` };
+export function invalidArgument(reason: string, refusal: RefusalCode = 'Invalid'): RpcFailure {
+  return { code: GRPC_CODES.INVALID_ARGUMENT, refusal, message: `etcdserver: ${reason}` };
 }
 
 /** Maps member errors to etcd errors. `answer-too-large` has no entry, because etcd leaves that error to its gRPC layer. */
@@ -114,7 +119,12 @@ const CONTENT_TOO_LARGE = 413;
 /** The error for a request that the member could not carry out. */
 export function memberFailure({ code, message }: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return code === 'answer-too-large'
-    ? { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: ${message}`, httpStatus: CONTENT_TOO_LARGE }
+    ? {
+        code: GRPC_CODES.RESOURCE_EXHAUSTED,
+        refusal: 'AnswerTooLarge',
+        message: `etcdserver: ${message}`,
+        httpStatus: CONTENT_TOO_LARGE,
+      }
     : FAILURES[ETCD_NAMES[code]];
 }
 
@@ -123,13 +133,15 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
  * InvalidArgument. That error lets the client fall back to emulating the extension.
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
-  return failure.code === 'configuration-refused' ? invalidArgument(failure.message) : memberFailure(failure);
+  return failure.code === 'configuration-refused'
+    ? invalidArgument(failure.message, 'NeedsUpgrade')
+    : memberFailure(failure);
 }
 
 /** Like memberFailure(), but accepts any thrown value. Unexpected errors become INTERNAL. */
 export function errorFailure(error: unknown): RpcFailure {
   if (error instanceof QuorateError) return memberFailure(error);
-  return { code: GRPC_CODES.INTERNAL, message: String(error) };
+  return { code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: String(error) };
 }
 
 /**
@@ -146,5 +158,5 @@ export function encodingFailed(error: unknown, call: Pick<Reply<never>, 'fail'>)
 
 export function messageTooLarge(bytes: number, bytesMax: number): RpcFailure {
   const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
-  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'Failed', message };
 }

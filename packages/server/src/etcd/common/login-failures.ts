@@ -8,7 +8,11 @@ import type { RpcFailure } from './service.js';
 /** Prefix of the error message for a throttled login. */
 export const THROTTLED = 'etcdserver: too many failed logins';
 
-export const TOO_MANY: RpcFailure = { ...etcdFailure('TooManyRequests'), code: GRPC_CODES.RESOURCE_EXHAUSTED };
+export const TOO_MANY: RpcFailure = {
+  ...etcdFailure('TooManyRequests'),
+  code: GRPC_CODES.RESOURCE_EXHAUSTED,
+  refusal: 'RateLimited',
+};
 
 export function loginFailure(verdict: Refused): RpcFailure {
   if (verdict.outcome === 'disabled') return etcdFailure('AuthNotEnabled');
@@ -16,6 +20,7 @@ export function loginFailure(verdict: Refused): RpcFailure {
   const seconds = Math.ceil(verdict.waitMs / 1000);
   return {
     code: GRPC_CODES.RESOURCE_EXHAUSTED,
+    refusal: 'LoginThrottled',
     message: `${THROTTLED}, try again in ${seconds} s`,
     retryAfterMs: verdict.waitMs,
   };
@@ -23,5 +28,5 @@ export function loginFailure(verdict: Refused): RpcFailure {
 
 export function passwordFailure(error: unknown): RpcFailure {
   if (!(error instanceof PasswordsBusyError)) return errorFailure(error);
-  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: ${error.message}` };
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'NoRoom', message: `etcdserver: ${error.message}` };
 }

@@ -5,14 +5,17 @@
  * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
-import type { SentTicket } from '@quorate/proto/tickets';
+import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
+import { FINAL_TRAILER, type SentTicket } from '@quorate/proto/tickets';
 import type { LongAnswer } from '@quorate/store';
 import type { Claim } from '../../budget/claim.js';
 
-/** A gRPC status code and its message. The message must match etcd's exactly, because clients recognize errors by their text. */
+/** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
 export interface RpcFailure {
   readonly code: number;
   readonly message: string;
+  /** The code by which Quorate's client decides what to do. */
+  readonly refusal: RefusalCode;
   /** Milliseconds after which the client may try again; sent as `retry-after`, in seconds. */
   readonly retryAfterMs?: number | undefined;
   /** HTTP status for the JSON gateway to send. By default, the gateway derives the status from `code`. */
@@ -21,9 +24,12 @@ export interface RpcFailure {
   readonly isFinal?: true;
 }
 
-/** Returns the `retry-after` header or trailer for a failure, or undefined if the failure has no retry delay. */
-export function retryAfter({ retryAfterMs }: RpcFailure): readonly [name: string, seconds: string] | undefined {
-  return retryAfterMs === undefined ? undefined : ['retry-after', String(Math.ceil(retryAfterMs / 1000))];
+/** Returns the gRPC trailers of a failure, which the JSON gateway sends as headers. */
+export function trailersOf({ refusal, isFinal, retryAfterMs }: RpcFailure): readonly (readonly [string, string])[] {
+  const trailers: [string, string][] = [[REFUSAL_TRAILER, refusal]];
+  if (isFinal === true) trailers.push([FINAL_TRAILER, '1']);
+  if (retryAfterMs !== undefined) trailers.push(['retry-after', String(Math.ceil(retryAfterMs / 1000))]);
+  return trailers;
 }
 
 /** Properties of a call besides its message. */

@@ -90,7 +90,10 @@ function updatingPut(request: PutRequest): PutOperation {
   if (change === 'TAKE_TOKEN')
     throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
   throw new Refused(
-    invalidArgument(`change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`),
+    invalidArgument(
+      `change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`,
+      'NeedsUpgrade',
+    ),
   );
 }
 

@@ -10,6 +10,7 @@ import type { CallContext, Reply, RpcFailure } from './service.js';
 /** The client takes this code as it does from a server that knows no tickets. */
 const TOO_EARLY: RpcFailure = {
   code: GRPC_CODES.UNIMPLEMENTED,
+  refusal: 'Unimplemented',
   message: `etcdserver: a ticket needs cluster version ${SEVENTH_VERSION}`,
 };
 

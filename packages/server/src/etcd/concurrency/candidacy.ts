@@ -80,7 +80,8 @@ export class Candidacy {
   static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>): void {
     const { call, name, value } = options;
     const message = call.claim?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
-    if (message !== undefined) return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), message } });
+    if (message !== undefined)
+      return done({ ok: false, failure: { ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message } });
     const candidacy = new Candidacy(owner, options, done);
     candidacy.#candidates.session(options.lease, (session) => {
       if (!session.ok) candidacy.#end(session.failure);

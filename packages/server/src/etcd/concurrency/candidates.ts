@@ -41,7 +41,7 @@ export function succeeded<Value>(value: Value): Outcome<Value> {
 }
 
 export function failed(failure: RpcFailure): { readonly ok: false; readonly failure: RpcFailure } {
-  return { ok: false, failure: { code: GRPC_CODES.UNKNOWN, message: failure.message } };
+  return { ok: false, failure: { code: GRPC_CODES.UNKNOWN, refusal: failure.refusal, message: failure.message } };
 }
 
 export function candidatesOf(name: Key): Key {

@@ -42,7 +42,7 @@ export class Observation {
     leaders.onMessage((request) => {
       call.claim?.markForWatch();
       const message = call.claim?.add(NAME_COPIES * request.name.length);
-      if (message !== undefined) return this.#fail({ ...etcdFailure('TooManyRequests'), message });
+      if (message !== undefined) return this.#fail({ ...etcdFailure('TooManyRequests'), refusal: 'NoRoom', message });
       this.#name = keyOf(request.name);
       this.#look();
     });

@@ -152,7 +152,7 @@ export class KvService {
     hasWaited = true;
     if (fits) return;
     const message = `etcdserver: a request may sort at most ${lists.keysMax} keys with this member's heap: ask for fewer`;
-    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message });
+    reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
   }
 
   #list(operation: RangeOperation, reply: Reply<RangeResponse>, reservation: SortReservation): void {

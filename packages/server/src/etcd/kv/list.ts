@@ -8,17 +8,23 @@ import type { SortReservation } from '../common/sorted-lists.js';
 /** The error for a client that reads its range results too slowly. Unread results tie up the server's memory. */
 export const TOO_SLOW: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
+  refusal: 'Interrupted',
   message: 'etcdserver: the list was read too slowly',
 };
 
 const NO_SORT_CAPACITY: RpcFailure = {
   code: GRPC_CODES.RESOURCE_EXHAUSTED,
+  refusal: 'Rejected',
   message: 'etcdserver: the list has more keys to sort than this member has memory for: ask for fewer',
 };
 
 /** The error for an applied write must not invite the client to send the write again. Quorate's client knows the start of this text. */
 function appliedBut(reason: string): RpcFailure {
-  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message: `etcdserver: applied, but its answer has ${reason}` };
+  return {
+    code: GRPC_CODES.RESOURCE_EXHAUSTED,
+    refusal: 'AnswerTooLarge',
+    message: `etcdserver: applied, but its answer has ${reason}`,
+  };
 }
 
 const WRITE_TOO_SLOW = appliedBut('been read too slowly');

@@ -21,5 +21,5 @@ export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
   });
   if (total !== undefined) return total;
   const message = `etcdserver: the transaction's ranges cover too many keys; allowed: ${SCANNED_KEYS_MAX} beside the largest range`;
-  throw new Refused({ code: GRPC_CODES.INVALID_ARGUMENT, message });
+  throw new Refused({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
 }

@@ -62,7 +62,11 @@ export class MaintenanceService {
             streamSnapshot(this.#snapshot(call), blobs, call, ETCD_VERSION);
           } catch (error) {
             if (!(error instanceof QuorateError)) throw error;
-            blobs.end({ code: GRPC_CODES.UNAVAILABLE, message: `etcdserver: ${error.message}` });
+            blobs.end({
+              code: GRPC_CODES.UNAVAILABLE,
+              refusal: 'Interrupted',
+              message: `etcdserver: ${error.message}`,
+            });
           }
         });
       }),

@@ -39,7 +39,7 @@ export function streamSnapshot(
     } catch (error) {
       if (!(error instanceof QuorateError)) throw error;
       isOver = true;
-      blobs.end({ code: GRPC_CODES.UNAVAILABLE, message: `etcdserver: ${error.message}` });
+      blobs.end({ code: GRPC_CODES.UNAVAILABLE, refusal: 'Interrupted', message: `etcdserver: ${error.message}` });
       return;
     }
     if (chunk === undefined) {

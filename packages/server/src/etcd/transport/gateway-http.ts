@@ -7,7 +7,8 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { GRPC_CODES, httpStatusOf } from '@quorate/proto';
+import { ETCD_ERRORS, GRPC_CODES, httpStatusOf } from '@quorate/proto';
+import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import type { Cause, Claim } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
 import { claimOf, endCharged, onEviction } from '../../listen/claims.js';
@@ -16,22 +17,28 @@ import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
 import { StreamSocket } from '../../listen/stream-socket.js';
 import { JSON_TYPE } from '../../listen/types.js';
-import { type CallContext, type RpcFailure, retryAfter } from '../common/service.js';
+import { type CallContext, type RpcFailure, trailersOf } from '../common/service.js';
 
 /** How long to keep draining a request after responding. Closing immediately would reset the connection and lose the response. */
 const LINGER_MS = 1000;
 
-const DEADLINE: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'context deadline exceeded' };
+const DEADLINE: RpcFailure = {
+  code: GRPC_CODES.DEADLINE_EXCEEDED,
+  refusal: 'DeadlineExceeded',
+  message: 'context deadline exceeded',
+};
 
-/** The error for a call that the budget refuses or ends. */
-export function evicted(message: string, cause: Cause = 'full'): RpcFailure {
-  if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, message };
-  return { code: GRPC_CODES.UNAVAILABLE, message, retryAfterMs: 1000 };
+/** The error for a call that the budget refuses or ends. `isUnread` says that no handler has seen the request. */
+export function evicted(message: string, cause: Cause = 'full', isUnread = true): RpcFailure {
+  if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, refusal: 'DeadlineExceeded', message };
+  return { code: GRPC_CODES.UNAVAILABLE, refusal: isUnread ? 'NoRoom' : 'Interrupted', message, retryAfterMs: 1000 };
 }
 
 /** The context of a call over HTTP. */
 export class HttpCall implements CallContext {
   requestBytes = 0;
+  /** Whether a handler has got the call. */
+  isServed = false;
   readonly claim: Claim | undefined;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
@@ -58,7 +65,7 @@ export class HttpCall implements CallContext {
     };
     const timeoutMs = timeoutOf(incoming);
     if (typeof timeoutMs === 'number') this.#timer = setTimeout(() => cutShort(DEADLINE), timeoutMs);
-    onEviction(incoming, (reason, cause) => cutShort(evicted(reason, cause)));
+    onEviction(incoming, (reason, cause) => cutShort(evicted(reason, cause, !this.isServed)));
     const { socket } = incoming;
     const stopListening = onInputEnd(socket, () => this.#halfClosed(socket));
     outgoing.once('close', () => {
@@ -152,7 +159,12 @@ export function timeoutOf({ headers }: IncomingMessage): number | RpcFailure | u
   const header = headers['grpc-timeout'];
   if (header === undefined || header === '') return undefined;
   const match = typeof header === 'string' ? /^(\d{1,8})([HMSmun])$/.exec(header) : null;
-  if (match === null) return { code: GRPC_CODES.INVALID_ARGUMENT, message: `invalid grpc-timeout: ${String(header)}` };
+  if (match === null)
+    return {
+      code: GRPC_CODES.INVALID_ARGUMENT,
+      refusal: 'Invalid',
+      message: `invalid grpc-timeout: ${String(header)}`,
+    };
   const unitMs = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }[match[2] as 'H'];
   // Cap the timeout at setTimeout()'s maximum of about 24 days. A longer timer would fire immediately.
   return Math.min(Number(match[1]) * unitMs, 0x7fffffff);
@@ -168,11 +180,12 @@ export function statusOfFailure({ code, httpStatus }: RpcFailure): number {
 
 /** Formats the error line that ends a failed stream. Includes the field names of both old and new etcd gateways. */
 export function streamErrorLine(failure: RpcFailure): string {
-  const { code, message } = failure;
+  const { code, message, refusal } = failure;
   const status = statusOfFailure(failure);
   const error = {
     code,
     message,
+    ...(!(refusal in ETCD_ERRORS) && { refusal }),
     grpc_code: code,
     http_code: status,
     http_status: onDemand.http().STATUS_CODES[status] ?? '',
@@ -181,8 +194,8 @@ export function streamErrorLine(failure: RpcFailure): string {
 }
 
 export function answerFailure(outgoing: ServerResponse, failure: RpcFailure, isLast: boolean): void {
-  const field = retryAfter(failure);
-  if (field !== undefined) outgoing.setHeader(...field);
+  for (const field of trailersOf(failure)) outgoing.setHeader(...field);
+  outgoing.setHeader('access-control-expose-headers', REFUSAL_TRAILER);
   answer(outgoing, statusOfFailure(failure), errorBody(failure), isLast);
 }
 

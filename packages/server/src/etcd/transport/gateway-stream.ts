@@ -127,7 +127,11 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#incoming.on('data', (chunk: Buffer) => this.#read(chunk));
     this.#incoming.once('end', () => {
       if (!this.#objects.isEmpty) {
-        this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: 'the body ends within a message' });
+        this.#refuse({
+          code: GRPC_CODES.INVALID_ARGUMENT,
+          refusal: 'Invalid',
+          message: 'the body ends within a message',
+        });
         return;
       }
       this.#hasBodyEnded = true;
@@ -253,7 +257,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
    */
   #refuseBody(result: CutResult): void {
     const message = result === 'too-large' ? 'a message is too large' : 'a message is not a JSON object';
-    this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message });
+    this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message });
   }
 
   #refuse(failure: RpcFailure): void {
@@ -296,7 +300,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       message = this.#request.fromJson(parseJson(text, PLAIN_LIMITS));
     } catch (error) {
       if (!(error instanceof ProtoError)) throw error;
-      this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+      this.#refuse({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message: error.message });
       return;
     }
     this.#hasReceived = true;
@@ -353,7 +357,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       act();
     } catch (error) {
       this.#options.onFault(error);
-      this.stop({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
+      this.stop({ code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: 'internal error' });
     }
   }
 }

@@ -62,11 +62,19 @@ const UNREAD_MS = 60_000;
 /** Maximum body bytes to drain from a rejected request. If the body is longer, the connection is closed. */
 const REFUSED_BODY_BYTES_MAX = 64 * 1024;
 
-const NOT_FOUND: RpcFailure = { code: GRPC_CODES.NOT_FOUND, message: 'Not Found' };
-const NOT_POST: RpcFailure = { code: GRPC_CODES.UNIMPLEMENTED, message: 'Method Not Allowed' };
-const STARTING: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'this member is starting' };
-const SLOW_BODY: RpcFailure = { code: GRPC_CODES.DEADLINE_EXCEEDED, message: 'the request did not arrive in time' };
-const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: server stopped' };
+const NOT_FOUND: RpcFailure = { code: GRPC_CODES.NOT_FOUND, refusal: 'Rejected', message: 'Not Found' };
+const NOT_POST: RpcFailure = {
+  code: GRPC_CODES.UNIMPLEMENTED,
+  refusal: 'Unimplemented',
+  message: 'Method Not Allowed',
+};
+const STARTING: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, refusal: 'Starting', message: 'this member is starting' };
+const SLOW_BODY: RpcFailure = {
+  code: GRPC_CODES.DEADLINE_EXCEEDED,
+  refusal: 'DeadlineExceeded',
+  message: 'the request did not arrive in time',
+};
+const STOPPED: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, refusal: 'Stopped', message: 'etcdserver: server stopped' };
 
 export class Gateway {
   readonly #options: GatewayOptions;
@@ -153,6 +161,7 @@ export class Gateway {
     });
     this.#receive(served.method.request, outgoing, call, reply, (message) => {
       count.traffic?.received(reply, message);
+      call.isServed = true;
       reply.run(() => served.handler(message, call, reply));
     });
   }
@@ -167,6 +176,7 @@ export class Gateway {
     });
     this.#streams.add(stream);
     outgoing.once('close', () => this.#streams.delete(stream));
+    stream.call.isServed = true;
     try {
       served.handler(stream, stream.call);
     } catch (error) {
@@ -236,7 +246,7 @@ export class Gateway {
 
   #fault(error: unknown, reply: Pick<Reply<never>, 'fail'>): void {
     this.#options.onFault(error);
-    reply.fail({ code: GRPC_CODES.INTERNAL, message: 'internal error' });
+    reply.fail({ code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: 'internal error' });
   }
 
   #observe(incoming: IncomingMessage, outgoing: ServerResponse, path: string): void {
@@ -262,7 +272,7 @@ function gatewayPath(target: string): string | undefined {
 /** gRPC's error for an oversized request. */
 function tooLarge(bytes: number, bytesMax: number): RpcFailure {
   const message = `grpc: received message larger than max (${bytes} vs. ${bytesMax})`;
-  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, message };
+  return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'RequestTooLarge', message };
 }
 
 /** Decodes the body's first JSON value and ignores the rest, like etcd's gateway. On error, fails the call and returns undefined. */
@@ -272,7 +282,7 @@ function decoded(codec: Codec<unknown>, parts: RequestParts, body: Buffer, reply
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
     if (error instanceof TooManyPartsError) reply.fail(parts.failureOf(error));
-    else reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, message: error.message });
+    else reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message: error.message });
     return undefined;
   }
 }

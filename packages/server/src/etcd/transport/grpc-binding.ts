@@ -1,14 +1,7 @@
 /** Serves the services over gRPC: decodes requests and encodes responses. */
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
-import {
-  FINAL_TRAILER,
-  readTicket,
-  type SentTicket,
-  TICKET_BYTES,
-  TICKET_ENCODING,
-  TICKET_PATHS,
-} from '@quorate/proto/tickets';
+import { readTicket, type SentTicket, TICKET_BYTES, TICKET_ENCODING, TICKET_PATHS } from '@quorate/proto/tickets';
 import { Claim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
@@ -19,8 +12,8 @@ import {
   REFERENCED_BYTES_MIN,
   type Reply,
   type RpcFailure,
-  retryAfter,
   type Served,
+  trailersOf,
 } from '../common/service.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
 import type { CallFacts } from './call-traffic.js';
@@ -99,7 +92,7 @@ const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
 /** Only the metrics see this failure, because the budget has answered the call. */
-const NO_ROOM: RpcFailure = { code: GrpcStatus.resourceExhausted, message: 'no room' };
+const NO_ROOM: RpcFailure = { code: GrpcStatus.resourceExhausted, refusal: 'NoRoom', message: 'no room' };
 
 /** Decodes a message. If it is malformed or has too many parts, calls `refuse` and returns undefined. */
 function decoded<Message>(
@@ -114,7 +107,7 @@ function decoded<Message>(
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
     if (error instanceof TooManyPartsError) refuse(parts.failureOf(error));
-    else refuse({ code: GrpcStatus.internal, message: `${problem}: ${error.message}` });
+    else refuse({ code: GrpcStatus.internal, refusal: 'Failed', message: `${problem}: ${error.message}` });
     return undefined;
   }
 }
@@ -397,7 +390,7 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
     if (this.#isEnded || this.#call.isCancelled) return;
     this.#isEnded = true;
     this.#count.end(failure?.code ?? GrpcStatus.ok, this.#call.startedMs);
-    this.#call.end((failure?.code ?? GrpcStatus.ok) as GrpcStatus, failure?.message, trailersOf(failure));
+    this.#call.end((failure?.code ?? GrpcStatus.ok) as GrpcStatus, failure?.message, failure && trailersOf(failure));
   }
 
   /** Passes the single request of a server-streaming call to the handler. */
@@ -427,10 +420,4 @@ class GrpcDuplex<Request, Response> implements Duplex<Request, Response> {
 
 function lengthOf(parts: readonly Uint8Array[]): number {
   return parts.reduce((sum, part) => sum + part.length, 0);
-}
-
-function trailersOf(failure: RpcFailure | undefined): readonly (readonly [string, string])[] | undefined {
-  if (failure?.isFinal === true) return [[FINAL_TRAILER, '1']];
-  const field = failure && retryAfter(failure);
-  return field && [field];
 }

@@ -1,6 +1,7 @@
 /** Charges the calls and buffers of one HTTP/2 connection to the budget. */
 import type { Socket } from 'node:net';
 import type { Accountant, ClaimedHead } from '@quorate/grpc';
+import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { type Budget, COSTS } from '../../budget/budget.js';
 import { Claim, type Claimant, type ClaimTerms } from '../../budget/claim.js';
 import type { Seat } from '../../budget/seat.js';
@@ -54,6 +55,10 @@ export class GrpcClaims implements Accountant {
     this.#terms = { ...terms, identify: undefined };
     this.#knownUntilMs = 0;
     return Claim.open(terms, bytes, claimant);
+  }
+
+  trailersOf(isUnread: boolean): readonly (readonly [string, RefusalCode])[] {
+    return [[REFUSAL_TRAILER, isUnread ? 'NoRoom' : 'Interrupted']];
   }
 
   claimBuffer(claimant: Claimant): Claim {

@@ -11,7 +11,7 @@ import { RangeResponse } from '@quorate/proto';
 import { nodePlatform } from '@quorate/replica/machine';
 import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, type RangeWalk, SLICE_STEPS } from '@quorate/store';
-import type { List, RpcFailure } from '../common/service.js';
+import { type List, type RpcFailure, trailersOf } from '../common/service.js';
 import { lengthOf, type Piece, piecesOf } from './grpc-pieces.js';
 import { keyValueBytes, keyValueBytesMax, writeKeyValue } from './key-value-writer.js';
 
@@ -181,10 +181,11 @@ export class GrpcList {
     this.#fail(this.#list.tooLarge(length, MESSAGE_BYTES_MAX));
   }
 
-  #fail({ code, message }: RpcFailure): void {
+  #fail(failure: RpcFailure): void {
+    const { code, message } = failure;
     this.#list.release();
     this.#ended(code as GrpcStatus);
-    this.#call.fail(code as GrpcStatus, message);
+    this.#call.fail(code as GrpcStatus, message, trailersOf(failure));
   }
 
   /** Whether the list has failed, or the call was cancelled: by the client, or because the client left the response unread for too long. */

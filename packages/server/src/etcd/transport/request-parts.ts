@@ -40,7 +40,7 @@ export class RequestParts {
   failureOf({ message, width }: TooManyPartsError): RpcFailure {
     return this.#isTxn
       ? this.#tooMany(width > LISTS * this.#operationsMax)
-      : { code: GRPC_CODES.INVALID_ARGUMENT, message };
+      : { code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message };
   }
 
   /** Returns the bytes that a decoded request takes beyond its encoding, or the error if it has too many operations in all. */

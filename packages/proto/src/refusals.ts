@@ -1,0 +1,143 @@
+/**
+ * The code of every error that a member sends, and what a client may conclude from that code. Codes are part of the protocol: never rename
+ * one, or change its meaning (docs/internals/decisions/0042-refusal-codes.md).
+ */
+import type { EtcdErrorName } from './etcd-errors.js';
+
+/** The gRPC trailer, and the header of the JSON gateway, that carries the code. */
+export const REFUSAL_TRAILER = 'quorate-refusal';
+
+export interface Refusal {
+  /** Whether the request was applied: `rejected` and `invalid` promise that it was not. */
+  readonly outcome: 'rejected' | 'invalid' | 'unknown';
+  /** When the same request may succeed. A client waits for `soon` by itself, and reports `later` to its caller. */
+  readonly passes: 'soon' | 'later' | 'never';
+  /** Whether another member may help. */
+  readonly isLocal: boolean;
+}
+
+const UNFIT: Refusal = { outcome: 'rejected', passes: 'soon', isLocal: true };
+const BUSY: Refusal = { outcome: 'rejected', passes: 'soon', isLocal: false };
+const THROTTLED: Refusal = { outcome: 'rejected', passes: 'later', isLocal: false };
+const MISDIRECTED: Refusal = { outcome: 'rejected', passes: 'never', isLocal: true };
+const INTERRUPTED: Refusal = { outcome: 'unknown', passes: 'soon', isLocal: true };
+const FAILED: Refusal = { outcome: 'unknown', passes: 'never', isLocal: false };
+const REJECTED: Refusal = { outcome: 'rejected', passes: 'never', isLocal: false };
+const INVALID: Refusal = { outcome: 'invalid', passes: 'never', isLocal: false };
+
+export type RefusalCode =
+  | EtcdErrorName
+  /** The member had no room for the request, connection or watch. */
+  | 'NoRoom'
+  | 'Starting'
+  | 'RateLimited'
+  | 'LoginThrottled'
+  /** The store does not know the session of the write's ticket. */
+  | 'SessionLost'
+  /** The server lacks the method, or takes no tickets. */
+  | 'Unimplemented'
+  /** The request uses an extension that a later cluster version has. */
+  | 'NeedsUpgrade'
+  /** etcd's gateway does not know a field of the request. */
+  | 'UnknownField'
+  /** The write was applied, but its response cannot be sent. */
+  | 'AnswerTooLarge'
+  // The remaining codes serve all errors that clients need not tell apart.
+  | 'Interrupted'
+  | 'Failed'
+  | 'Rejected'
+  | 'Invalid';
+
+export const REFUSALS: Readonly<Record<RefusalCode, Refusal>> = {
+  NoRoom: UNFIT,
+  Starting: UNFIT,
+  RateLimited: THROTTLED,
+  LoginThrottled: THROTTLED,
+  SessionLost: REJECTED,
+  Unimplemented: INVALID,
+  NeedsUpgrade: INVALID,
+  UnknownField: INVALID,
+  AnswerTooLarge: FAILED,
+  Interrupted: INTERRUPTED,
+  Failed: FAILED,
+  Rejected: REJECTED,
+  Invalid: INVALID,
+
+  // etcd's errors.
+  NoLeader: UNFIT,
+  TooManyRequests: BUSY,
+  NotSupportedForLearner: MISDIRECTED,
+  LeaderChanged: INTERRUPTED,
+  Stopped: INTERRUPTED,
+  Timeout: INTERRUPTED,
+  TimeoutDueToLeaderFail: INTERRUPTED,
+  TimeoutDueToConnectionLost: INTERRUPTED,
+  TimeoutWaitAppliedIndex: INTERRUPTED,
+  WatchCanceled: FAILED,
+  RequestCanceled: FAILED,
+  DeadlineExceeded: FAILED,
+  LeaderTransferTimeout: FAILED,
+  SessionExpired: FAILED,
+  NoSpace: REJECTED,
+  LeaseNotFound: REJECTED,
+  MemberNotFound: REJECTED,
+  LeaseExists: REJECTED,
+  MemberExists: REJECTED,
+  PeerUrlExists: REJECTED,
+  MemberNotLearner: REJECTED,
+  LearnerNotReady: REJECTED,
+  TooManyLearners: REJECTED,
+  ClusterIdMismatch: REJECTED,
+  RootUserNotExist: REJECTED,
+  RootRoleNotExist: REJECTED,
+  UserAlreadyExists: REJECTED,
+  UserNotFound: REJECTED,
+  RoleAlreadyExists: REJECTED,
+  RoleNotFound: REJECTED,
+  RoleNotGranted: REJECTED,
+  PermissionNotGranted: REJECTED,
+  AuthNotEnabled: REJECTED,
+  NotLeader: REJECTED,
+  NotCapable: REJECTED,
+  BadLeaderTransferee: REJECTED,
+  ClusterVersionUnavailable: REJECTED,
+  DowngradeInProcess: REJECTED,
+  NoInflightDowngrade: REJECTED,
+  PermissionDenied: REJECTED,
+  InvalidAuthToken: REJECTED,
+  Corrupt: REJECTED,
+  Unhealthy: REJECTED,
+  MemberNotEnoughStarted: REJECTED,
+  NoPasswordUser: REJECTED,
+  ElectionNotLeader: REJECTED,
+  ElectionNoLeader: REJECTED,
+  MissingElectionLeader: REJECTED,
+  EmptyKey: INVALID,
+  KeyNotFound: INVALID,
+  ValueProvided: INVALID,
+  LeaseProvided: INVALID,
+  TooManyOps: INVALID,
+  DuplicateKey: INVALID,
+  InvalidClientApiVersion: INVALID,
+  InvalidSortOption: INVALID,
+  MemberBadUrls: INVALID,
+  RequestTooLarge: INVALID,
+  UserEmpty: INVALID,
+  RoleEmpty: INVALID,
+  AuthFailed: INVALID,
+  PermissionNotGiven: INVALID,
+  InvalidAuthManagement: INVALID,
+  AuthOldRevision: INVALID,
+  WrongDowngradeVersionFormat: INVALID,
+  InvalidDowngradeTargetVersion: INVALID,
+  Compacted: INVALID,
+  FutureRevision: INVALID,
+  LeaseTtlTooLarge: INVALID,
+  RangeStreamSortUnsupported: INVALID,
+  RangeStreamFilterUnsupported: INVALID,
+};
+
+/** Returns whether a new auth token may fix the error. */
+export function needsNewToken(code: RefusalCode | undefined): boolean {
+  return code === 'InvalidAuthToken' || code === 'AuthOldRevision' || code === 'UserEmpty';
+}

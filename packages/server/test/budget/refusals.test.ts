@@ -1,0 +1,60 @@
+/** Tests that a refusal for lack of room passes, has had no effect, and concerns one member. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Client, type ClientOptions } from '@quorate/client';
+import { type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
+
+function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Partial<ClientOptions> = {}): Client {
+  const client = new Client({ endpoints: servers.map(({ address }) => address), backoffMs: 1, ...options });
+  t.after(() => client.close());
+  return client;
+}
+
+test('a write, a renewal and a watch wait for room, and the write is applied once', async (t) => {
+  const server = await runEtcd(t);
+  const { memory } = server.budget;
+  const { limit } = memory;
+  const client = clientOf(t, [server]);
+  const lease = await client.leases.grant(60);
+  const calls = [
+    () => client.kv.put('a', '1'),
+    () => client.leases.keepAliveOnce(lease.id),
+    () => client.watch({ key: 'a' }).batches().next(),
+  ];
+  for (const call of calls) {
+    Object.assign(memory, { limit: 0, refusals: 0 });
+    await Promise.all([call(), until(() => memory.refusals > 2).then(() => (memory.limit = limit))]);
+  }
+  assert.equal((await client.kv.get('a'))?.version, 1);
+});
+
+test('a write that finds no room before its deadline is unavailable', async (t) => {
+  const server = await runEtcd(t);
+  server.budget.memory.limit = 0;
+  const { kv } = clientOf(t, [server], { backoffMs: 60_000, backoffMaxMs: 60_000 });
+  await assert.rejects(kv.put('a', '1'), { kind: 'unavailable', code: 'busy', message: /^too many requests and/ });
+});
+
+test('a client leaves a member that has no connection to spare', async (t) => {
+  const [full, free] = [await runEtcd(t), await runEtcd(t)];
+  full.budget.connections.limit = 0;
+  await clientOf(t, [full, free]).kv.put('a', '1');
+  assert.equal((await free.member.kv.get('a'))?.version, 1);
+});
+
+test('the JSON gateway sends the code at each stage of a request', async (t) => {
+  const server = await runEtcd(t);
+  const codeFor = async (request: object): Promise<string | null> => {
+    const response = await fetch(`http://${server.address}/v3/kv/put`, {
+      method: 'POST',
+      body: JSON.stringify(request),
+    });
+    await response.text();
+    return response.headers.get('quorate-refusal');
+  };
+  assert.equal(await codeFor({}), 'EmptyKey');
+  server.budget.memory.limit = 20_000;
+  assert.equal(await codeFor({ key: 'a'.repeat(20_000) }), 'NoRoom');
+  server.budget.memory.limit = 0;
+  assert.equal(await codeFor({}), 'NoRoom');
+});
