@@ -36,7 +36,7 @@ export class Host {
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
-  readonly #checks: NodeJS.Timeout = setInterval(() => this.#restoreSocket(), CHECK_MS).unref();
+  #checks: NodeJS.Timeout | undefined;
   readonly #onFault: (error: unknown) => void;
   /** Loaded at the first request, because most hosts never get one. */
   #http: Promise<OwnerHttp> | undefined;
@@ -66,6 +66,7 @@ export class Host {
     try {
       await host.#awaitVersion(memberSettings(options).clusterVersionMax);
       await host.#listen();
+      if (host.#stoppedServing === undefined) host.#checks = setInterval(() => host.#restoreSocket(), CHECK_MS).unref();
       return host;
     } catch (error) {
       await host.close();

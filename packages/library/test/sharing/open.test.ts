@@ -147,3 +147,13 @@ test('the types say what a shared store lacks', async (t) => {
   assert.ok(alone.cluster);
   await alone.close();
 });
+
+test('the check of the socket does not disturb a slow start', async (t) => {
+  // Every periodic check is due at once, as if the start took seconds.
+  const repeat = setInterval;
+  t.mock.method(globalThis, 'setInterval', (check: () => void, ms: number) => {
+    queueMicrotask(check);
+    return repeat(check, ms);
+  });
+  assert.equal((await new Scene(t).open()).isHost, true);
+});
