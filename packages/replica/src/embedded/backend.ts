@@ -48,7 +48,7 @@ import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
 import { inSlices, longResultOf } from './long-results.js';
 import { randomLeaseId, updateOf } from './put-updates.js';
-import type { RepeatedWrites } from './repeated-writes.js';
+import type { RepeatedCalls } from './repeated-calls.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
 import { watchOf } from './watch.js';
 
@@ -66,8 +66,8 @@ export interface MemberBackendOptions {
   readonly isSimulated?: boolean;
   /** Runs in the turn of each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
-  /** Makes writes outlast the loss of a leader. @internal */
-  readonly repeated?: RepeatedWrites | undefined;
+  /** Makes calls outlast the loss of a leader. @internal */
+  readonly repeated?: RepeatedCalls | undefined;
 }
 
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
@@ -89,7 +89,7 @@ export class MemberBackend implements Backend {
   readonly #newLeaseId: () => bigint;
   readonly #fairShare: FairShare | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
-  readonly #repeated: RepeatedWrites | undefined;
+  readonly #repeated: RepeatedCalls | undefined;
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
@@ -136,7 +136,7 @@ export class MemberBackend implements Backend {
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
     return this.#bounded(call, 'rejected', async () => {
       const operation = unlessUnder(rangeOperation(request), request.unlessUnder ?? [], keyOf);
-      await this.#catchUp(request.serializable === true ? 'serializable' : 'linearizable', {});
+      await this.#read(request.serializable === true ? 'serializable' : 'linearizable', call);
       this.reads.total += 1;
       this.#checkRead?.(operation);
       return await inSlices(this.#door.store(), operation, call.signal);
@@ -173,7 +173,7 @@ export class MemberBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
     const operation = txnOperation(request, this.#newLeaseId);
-    if (isReadOnly(operation)) return await this.#bounded(call, 'rejected', () => this.#query(operation));
+    if (isReadOnly(operation)) return await this.#bounded(call, 'rejected', () => this.#query(operation, call));
     return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }
 
@@ -230,8 +230,8 @@ export class MemberBackend implements Backend {
   }
 
   /** Runs a transaction that only reads, without a log entry. */
-  async #query(operation: TxnOperation): Promise<TxnResult> {
-    await this.#catchUp('linearizable', {});
+  async #query(operation: TxnOperation, call: CallOptions): Promise<TxnResult> {
+    await this.#read('linearizable', call);
     this.#checkRead?.(operation);
     const answer = this.#door.store().longQuery(operation);
     return 'walks' in answer ? await longTxnResultOf(answer, queryResultsMax()) : txnResultOf(answer);
@@ -239,7 +239,14 @@ export class MemberBackend implements Backend {
 
   /** Resolves once the local store is up to date enough for a read with this consistency. */
   #catchUp(consistency: Consistency, call: CallOptions): Promise<undefined> {
-    return this.#bounded(call, 'rejected', () => this.#ask(nothing, (done) => this.#door.read(consistency, done)));
+    return this.#bounded(call, 'rejected', () => this.#read(consistency, call));
+  }
+
+  #read(consistency: Consistency, call: CallOptions): Promise<undefined> {
+    return this.#ask(nothing, (done) => {
+      if (this.#repeated === undefined || consistency !== 'linearizable') this.#door.read(consistency, done);
+      else this.#repeated.read(this.#door, call, done);
+    });
   }
 
   #bounded<Value>(call: CallOptions, outcome: Outcome, work: () => Promise<Value>): Promise<Value> {

@@ -2,22 +2,23 @@
 import { type CallOptions, type LeaseCalls, StoreError, type TimeToLive } from '@quorate/api';
 import type { Command, Response } from '@quorate/store';
 import type { MemberDoor } from '../member/interface/api.js';
+import type { WriteCall } from './repeated-calls.js';
 
 export interface LeaseOwner {
   /** Executes an operation. Rejects if the store refuses it. */
-  write(operation: Command['operation'], call: CallOptions): Promise<Response>;
+  write(operation: Command['operation'], call: WriteCall): Promise<Response>;
   /** Resolves once a read of the local store is linearizable. */
   catchUp(call: CallOptions): Promise<unknown>;
 }
 
 export function leaseCallsOf(owner: LeaseOwner, door: MemberDoor, newLeaseId: () => bigint): LeaseCalls {
   return {
-    async grant(ttlSeconds, id, call) {
+    async grant(ttlSeconds, id, call, onSend) {
       const lease = id === 0n ? newLeaseId() : id;
       // The leader fills in `timeMs` when it proposes the command.
       await owner.write(
         { kind: 'lease-grant', lease, ttlSeconds, timeMs: 0, ...(call.useReserve === true && { useReserve: true }) },
-        call,
+        { ...call, onSend },
       );
       return { id: lease, ttlSeconds };
     },

@@ -14,7 +14,7 @@ import { boundsOf, expected, toKey } from '../member/key-value.js';
 import { ownerDoor } from '../member/owner-door.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
 import { kvOver } from './kv-through.js';
-import type { RepeatedWrites } from './repeated-writes.js';
+import type { RepeatedCalls } from './repeated-calls.js';
 
 const TOKEN_KEY_BYTES = 32;
 
@@ -34,9 +34,9 @@ export class MemberAuth {
   }
 
   readonly #member: BareMember;
-  readonly #repeated: RepeatedWrites | undefined;
+  readonly #repeated: RepeatedCalls | undefined;
 
-  constructor(member: BareMember, repeated?: RepeatedWrites) {
+  constructor(member: BareMember, repeated?: RepeatedCalls) {
     this.#member = member;
     this.#repeated = repeated;
   }

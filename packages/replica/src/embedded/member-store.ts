@@ -19,7 +19,7 @@ import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
 import { MemberKv } from './kv.js';
 import { MemberAuth } from './member-auth.js';
-import { RepeatedWrites } from './repeated-writes.js';
+import { RepeatedCalls } from './repeated-calls.js';
 
 /** A store backed by a member running in this process, alone or as part of a cluster. */
 export class MemberStore extends Store implements Member {
@@ -106,7 +106,12 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     await member.close();
     throw openError(error, signal);
   }
-  const hasPeers = (): boolean => (directDoor(member.door) as ServedDoor).hasPeers === true;
-  const repeated = new RepeatedWrites({ clock: systemClock, timeoutMs: requestTimeoutMs, hasPeers });
+  const door = directDoor(member.door) as ServedDoor;
+  const repeated = new RepeatedCalls({
+    clock: systemClock,
+    timeoutMs: requestTimeoutMs,
+    hasPeers: () => door.hasPeers === true,
+    isBehind: () => door.behind !== undefined,
+  });
   return new MemberStore(member, { clock: systemClock, callTimeoutMs: requestTimeoutMs, repeated });
 }

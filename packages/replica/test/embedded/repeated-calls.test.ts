@@ -1,0 +1,69 @@
+/** Tests that the calls of an embedded member outlast a time without a leader. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { Numbering, op } from '@quorate/api';
+import { freePorts, waitUntil } from '@quorate/testkit';
+import { type MemberStore, open } from '../../src/embedded/member-store.js';
+
+/** Opens a cluster of two members. `start` opens one of them again. */
+async function pair(t: TestContext, clusterVersionMax: number) {
+  const root = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
+  const cluster = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const opened: MemberStore[] = [];
+  t.after(async () => {
+    await Promise.all(opened.map((store) => store.close({ timeoutMs: 100 })));
+    rmSync(root, { recursive: true });
+  });
+  const start = async (at: number): Promise<MemberStore> => {
+    const peer = { listen: cluster[at] as string };
+    const store = await open({
+      dir: join(root, `${at}`),
+      cluster,
+      peer,
+      clusterVersionMax,
+      heartbeatMs: 40,
+      electionMs: 200,
+    });
+    opened.push(store);
+    return store;
+  };
+  const [store, other] = await Promise.all([start(0), start(1)]);
+  await waitUntil(() => store.cluster.status().clusterVersion === clusterVersionMax, 'the cluster version');
+  return { store, other, start };
+}
+
+for (const version of [6, 7]) {
+  test(`calls wait for a leader until their deadline, at cluster version ${version}`, async (t) => {
+    const { store, other, start } = await pair(t, version);
+    await other.close();
+    // This read ends when the member begins to refuse requests.
+    await new Promise((resolve) => store.door.read('linearizable', resolve));
+    const calls = Promise.all([
+      store.kv.increment('count'),
+      store.kv.get('a'),
+      store.kv.range({ prefix: 'a' }),
+      store.txn().do(op.get('a')).commit(),
+      store.leases.grant({ ttlMs: 60_000 }),
+      store.leases.list(),
+    ]);
+    await assert.rejects(store.kv.put('late', '', { deadlineMs: 100 }), { kind: 'unavailable' });
+    await assert.rejects(store.kv.get('late', { deadlineMs: 100 }), { kind: 'unavailable' });
+    await start(1);
+    assert.equal((await calls)[0], 1);
+    assert.equal(await store.kv.get('late'), undefined);
+  });
+}
+
+test('the writes of a member that has not caught up yet are numbered, and keep their order', async (t) => {
+  const { store } = await pair(t, 7);
+  const dir = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
+  const peer = { listen: `127.0.0.1:${await freePorts(1)}` };
+  const late = await open({ dir, name: 'late', peer, join: (request) => store.cluster.join(request) });
+  t.after(() => late.close({ timeoutMs: 100 }).then(() => rmSync(dir, { recursive: true })));
+  const { mock } = t.mock.method(Numbering.prototype, 'begin');
+  const [first, second] = await Promise.all([late.kv.put('a', '1'), late.kv.put('a', '2')]);
+  assert.deepEqual([mock.callCount(), first.created, second.created], [2, true, false]);
+});
