@@ -66,6 +66,8 @@ export class LeaderDuties {
   #handOvers: AdminRequest[] = [];
   #nowTick = 0;
   #leaderSinceTick = 0;
+  /** The last tick at which Raft was transferring leadership. */
+  #transferTick = 0;
 
   constructor(options: LeaderDutiesOptions, owner: LeaderDutiesOwner) {
     this.#options = options;
@@ -148,10 +150,19 @@ export class LeaderDuties {
     this.#nowTick = nowTick;
     if (this.pending > 0) this.#endIf(({ deadlineTick }) => deadlineTick <= nowTick, late);
     if (this.#owner.raft.role !== 'leader') return;
+    if (this.#owner.raft.transferee !== NO_MEMBER) this.#transferTick = nowTick;
+    else if (nowTick - this.#transferTick > this.#options.electionTicks) this.#endFailedTransfers();
     const retries = this.#retries;
     this.#retries = [];
     for (const request of retries) this.perform(request);
     this.#promoteCaughtUp();
+  }
+
+  /** Raft has given up a transfer, and its target has not campaigned since. A frozen target may yet do so, so the outcome is unknown. */
+  #endFailedTransfers(): void {
+    if (this.pending === 0) return;
+    for (const request of this.#transfers.splice(0)) this.#owner.requests.end(request, { ...late, outcome: 'unknown' });
+    this.#retries.push(...this.#handOvers.splice(0));
   }
 
   leaderChanged(leader: MemberId, nowTick: number): void {

@@ -65,10 +65,12 @@ const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this me
 const tooMuchPending: Failure = failure('busy', 'rejected', 'too much is waiting to be committed');
 const NO_BYTES = new Uint8Array(0);
 /**
- * Election timeouts to wait for the reply to a forwarded command. After this time, the member asks the leader for the command's status,
+ * Election timeouts to wait for the reply to a forwarded request. After this time, the member asks the leader for the request's status,
  * even if the connection is healthy.
  */
 const LOST_ELECTIONS = 4;
+/** Bytes that even a slow link carries in one election timeout. */
+const SLOW_LINK_BYTES: number = 64 * 1024;
 /**
  * Maximum number of entries by which a log index from the leader may be ahead of this member's applied index. A larger gap is invalid,
  * because no in-memory log is that long. Accepting such an index would waste memory: the table of pending proposals (a NumberWindow) needs
@@ -121,6 +123,8 @@ export class RequestRouter {
   /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
+  /** Tick by which a slow link has carried the large commands that are under way. */
+  #bulkSentTick = 0;
   /** Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep their order. */
   #heldBytes = 0;
   #isReleaseDue = false;
@@ -257,6 +261,8 @@ export class RequestRouter {
       return;
     }
     const done = (result: Result<AdminAnswer>): void => {
+      // Any index tells a member that has missed this reply to stop waiting.
+      this.#taken.record(from, requestId, this.#owner.appliedIndex());
       if (result.ok) this.#reply(from, requestId, 'ok', '', encodeJson(result.value));
       else this.#refuse(from, requestId, result);
     };
@@ -360,7 +366,7 @@ export class RequestRouter {
     else if (!requests.decideLate(index, proposed)) requests.end(request, outcomeUnknown);
   }
 
-  /** Asks the leader about forwarded commands whose replies may have been lost, for example when a connection broke. Runs at each tick. */
+  /** Asks the leader about forwarded requests whose replies may have been lost, for example when a connection broke. Runs at each tick. */
   askAfterLost(): void {
     const { raft, requests, peers, electionTicks } = this.#owner;
     const { leader, term } = raft;
@@ -373,19 +379,23 @@ export class RequestRouter {
       this.#isAsking = false;
       // If the query failed, a later tick retries it, up to a limit.
       if (!result.ok) return;
-      for (const [position, id] of requestIds.entries()) {
-        const index = result.value.places?.[position];
-        // The leader has not proposed the command yet and will reply later.
-        if (index === PENDING) continue;
-        const request = requests.takeForwarded(id, leader);
-        if (request?.kind !== 'command') continue;
-        if (index === NEVER) this.#resubmit(request);
-        else if (typeof index === 'number') this.#follow(request, { index, term });
-        else requests.end(request, outcomeUnknown);
-      }
+      for (const [at, id] of requestIds.entries()) this.#receiveStatus(leader, id, term, result.value.places?.[at]);
     };
     const operation = { kind: 'places', term, requestIds } as const;
     this.#forward({ kind: 'admin', operation, done, deadlineTick: nowTick + electionTicks }, leader);
+  }
+
+  #receiveStatus(leader: MemberId, id: number, term: number, index: number | null | undefined): void {
+    const { requests } = this.#owner;
+    if (index === PENDING) {
+      requests.keepAsking(id);
+      return;
+    }
+    const request = requests.takeForwarded(id, leader);
+    if (request === undefined) return;
+    if (index === NEVER) this.#resubmit(request);
+    else if (typeof index === 'number' && request.kind === 'command') this.#follow(request, { index, term });
+    else requests.end(request, outcomeUnknown);
   }
 
   #submitAtLeader(request: Request): void {
@@ -484,18 +494,27 @@ export class RequestRouter {
   }
 
   #forward(request: Request, leader: MemberId): void {
-    const { requests, raft, electionTicks } = this.#owner;
+    const { requests, raft } = this.#owner;
     const isCommand = request.kind === 'command';
     const body = isCommand
       ? forwardBody('followed', request.data)
       : forwardBody('admin', encodeJson(request.operation));
-    // If the reply is overdue, this member asks the leader for the command's status. Never ask about a large command: it travels on a
-    // different connection than the status query, so the query could overtake it.
-    const isAskedAfter = isCommand && body.length < FORWARD_BULK_BYTES;
-    const lostTick = isAskedAfter ? this.#owner.nowTick() + LOST_ELECTIONS * electionTicks : Number.POSITIVE_INFINITY;
-    const requestId = requests.forward(request, leader, raft.term, lostTick);
+    const requestId = requests.forward(request, leader, raft.term, this.#lostTick(body.length));
     if (requestId === undefined) return;
     this.#owner.send(leader, { kind: 'forward', requestId, body });
+  }
+
+  /**
+   * Returns the tick at which to ask the leader about a request that is sent now. Large commands travel on a different connection than the
+   * query, and one that the query overtakes must be sent again. So they first get time to cross a slow link.
+   */
+  #lostTick(bytes: number): number {
+    const { requests, electionTicks } = this.#owner;
+    const [nowTick, replyTicks] = [this.#owner.nowTick(), LOST_ELECTIONS * electionTicks];
+    if (requests.forwarded === 0 || this.#bulkSentTick < nowTick) this.#bulkSentTick = nowTick;
+    if (bytes < FORWARD_BULK_BYTES) return nowTick + replyTicks;
+    this.#bulkSentTick += Math.ceil((electionTicks * bytes) / SLOW_LINK_BYTES);
+    return this.#bulkSentTick + replyTicks;
   }
 }
 

@@ -396,8 +396,8 @@ export class Requests {
   }
 
   /**
-   * Returns the ids of forwarded commands whose replies are presumed lost. A reply is presumed lost if it is overdue or the connection
-   * broke. The caller asks the leader about these commands, so each id is returned at most once per `questionTicks` ticks.
+   * Returns the ids of forwarded requests whose replies are presumed lost. A reply is presumed lost if it is overdue or the connection
+   * broke. The caller asks the leader about these requests, so each id is returned at most once per `questionTicks` ticks.
    */
   takeLost(leader: MemberId, term: number, nowTick: number, questionTicks: number): readonly number[] {
     if (this.#forwarded.size === 0 || (this.#outcomes?.size ?? 0) > OUTCOMES_MAX) this.#outcomes = undefined;
@@ -416,6 +416,12 @@ export class Requests {
       lost.push(id);
     });
     return lost;
+  }
+
+  /** Notes that the leader is still working on a forwarded request, and will reply later. */
+  keepAsking(id: number): void {
+    const forwarded = this.#forwarded.get(id);
+    if (forwarded !== undefined) forwarded.giveUpTick = Number.POSITIVE_INFINITY;
   }
 
   /** Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. */

@@ -116,8 +116,9 @@ describe('a write at a deposed leader', () => {
     const { cluster, leader, follower } = setUp();
     const { term } = cluster.theLeader.replica?.raft ?? assert.fail();
     const keys = names('key', 10);
-    const answers = putAll(leader, keys);
+    cluster.run(2_000);
     leader.pause();
+    const answers = putAll(leader, keys);
     cluster.until(() => (follower.replica?.state.appliedTerm ?? 0) > term);
     leader.release();
     assertWrittenOnce(cluster, keys, answers);

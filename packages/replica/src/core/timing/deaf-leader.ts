@@ -1,0 +1,42 @@
+/**
+ * Notices a leader that this member hears but cannot reach, as behind a firewall that blocks one direction. The leader's heartbeats prevent
+ * an election, so requests would wait until their deadline, although their callers could be served at another member.
+ */
+import type { MemberId } from '@quorate/raft';
+import { noLeader } from '../common/failure.js';
+import type { Reads } from '../requests/reads.js';
+import type { Requests } from '../requests/requests.js';
+
+/** Election timeouts for which requests wait for a broken connection to the leader. */
+const PATIENCE_ELECTIONS = 4;
+
+export class DeafLeader {
+  readonly #patienceTicks: number;
+  /** The leader, if the connection to it has broken since its last response. A leader that is merely slow fails no request. */
+  #suspect: MemberId | undefined;
+  #waitedTicks = 0;
+
+  constructor(electionTicks: number) {
+    this.#patienceTicks = PATIENCE_ELECTIONS * electionTicks;
+  }
+
+  disconnected(leader: MemberId): void {
+    this.#suspect = leader;
+  }
+
+  responded(): void {
+    this.#suspect = undefined;
+    this.#waitedTicks = 0;
+  }
+
+  tick(leader: MemberId, requests: Requests, reads: Reads): void {
+    const isWaiting = leader === this.#suspect && requests.pending + reads.pending > 0;
+    this.#waitedTicks = isWaiting ? this.#waitedTicks + 1 : 0;
+    if (this.#waitedTicks < this.#patienceTicks) return;
+    this.#waitedTicks = 0;
+    requests.failWaiting(noLeader);
+    requests.giveUp(leader);
+    reads.reissue(Number.POSITIVE_INFINITY);
+    reads.failWaiting();
+  }
+}
