@@ -107,6 +107,7 @@ export class WatchHub {
     this.#watcherOwner = {
       revision: () => this.revision,
       frontier: () => this.#frontier,
+      isHeld: () => this.#held !== undefined,
       resume: (watcher) => this.#resume(watcher),
       close: (watcher) => this.#close(watcher),
     };

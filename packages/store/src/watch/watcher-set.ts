@@ -38,6 +38,8 @@ export interface WatcherOwner {
   revision(): number;
   /** The last published revision, which may still be on its way to watchers. */
   frontier(): number;
+  /** Whether the member's state is in doubt. Its word that a watcher has missed nothing is then worthless too. */
+  isHeld(): boolean;
   resume(watcher: HubWatcher): void;
   close(watcher: HubWatcher): void;
 }
@@ -78,7 +80,7 @@ export class HubWatcher implements Watcher, KeyRange {
    * watcher gets none before its start revision [E19] [B80].
    */
   get isSynced(): boolean {
-    return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision;
+    return this.set?.isSynced === true && this.#owner.revision() >= this.#startRevision && !this.#owner.isHeld();
   }
 
   get isBehind(): boolean {

@@ -645,3 +645,12 @@ test('previous values count towards the limit of a call if a watcher wants them'
     assert.equal(sink.arrays.length, previous ? 3 : 1);
   }
 });
+
+test('a watcher may report no progress while the hub is held', () => {
+  const bench = new Bench();
+  const { watcher } = bench.watch(watchOf('a'));
+  bench.hub.hold(true);
+  assert.equal(watcher.isSynced, false);
+  bench.hub.hold(false);
+  assert.equal(watcher.isSynced, true);
+});

@@ -91,6 +91,8 @@ export class SingleWatch implements WatchSink {
   readonly wantsProgress: boolean;
   /** Whether events were sent since the last progress notification. If so, the next notification is skipped. */
   isActive = false;
+  /** The revision after which the client would resume this watch. */
+  sentRevision: number;
   #gathered: Gathered | undefined;
   readonly #stream: Duplex<WatchRequest, WatchResponse>;
   readonly #etcd: EtcdOwner;
@@ -117,6 +119,7 @@ export class SingleWatch implements WatchSink {
     this.#range = { key: options.key, rangeEnd: options.rangeEnd };
     this.#judgedBy = identityOf(owner.etcd.door.rights().auth);
     this.watcher = owner.etcd.door.watch(options, this);
+    this.sentRevision = this.watcher.revision;
   }
 
   get client(): WatchSink['client'] {
@@ -238,9 +241,14 @@ export class SingleWatch implements WatchSink {
     return gathered;
   }
 
+  #noteSent(events: readonly WatchEvent[]): void {
+    this.isActive = true;
+    this.sentRevision = events.at(-1)?.keyValue.modRevision ?? this.sentRevision;
+  }
+
   #sendPrepared(events: readonly WatchEvent[], revision: number): void {
     if (this.#gathered !== undefined) this.#sendGathered(this.#gathered.through);
-    this.isActive = true;
+    this.#noteSent(events);
     const { messages } = this.#slicedEncoding(events);
     const stream = this.#stream;
     for (const [at, slices] of messages.entries()) {
@@ -263,7 +271,7 @@ export class SingleWatch implements WatchSink {
   }
 
   #send(events: readonly WatchEvent[], { parts, bytes }: EncodedEvents, revision: number): void {
-    this.isActive = true;
+    this.#noteSent(events);
     const { requestBytesMax } = this.#etcd.settings;
     if (!this.#mayFragment || bytes <= requestBytesMax) {
       this.#stream.sendEncoded(parts, this.#head(revision, false));

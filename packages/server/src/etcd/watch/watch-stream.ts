@@ -17,6 +17,7 @@ import type { Claim } from '../../budget/claim.js';
 import type { EtcdOwner, WatchTimes } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
+import { joinRounds, leaveRounds, oldestSafeRevision } from './progress-rounds.js';
 import { SingleWatch, type WatchOwner } from './single-watch.js';
 
 const EVERY_KEY_FROM = '\0';
@@ -83,6 +84,7 @@ export class WatchStream implements WatchOwner {
   close(): void {
     this.#isClosed = true;
     clearTimeout(this.#progressTimer);
+    leaveRounds(this);
     clearImmediate(this.#resuming);
     for (const watch of this.#watches.values()) watch.close();
     for (const claim of this.#claims.values()) claim.release();
@@ -135,7 +137,9 @@ export class WatchStream implements WatchOwner {
       keysOnly,
     });
     this.#watches.set(id, watch);
-    if (progressNotify) this.#scheduleProgress();
+    if (!progressNotify) return;
+    this.#scheduleProgress();
+    joinRounds(this);
   }
 
   /** Returns the reason to reject a new watch, if any. Runs the checks in the same order as etcd [E18]. */
@@ -279,12 +283,23 @@ export class WatchStream implements WatchOwner {
     for (const watch of this.#watches.values()) {
       if (!watch.wantsProgress || !watch.judge()) continue;
       isWanted = true;
-      const { watcher, isActive, id } = watch;
+      if (!watch.isActive && watch.hasSeenAll) this.#sendProgress(watch);
       watch.isActive = false;
-      if (!isActive && watch.hasSeenAll)
-        this.#send({ watchId: id, header: this.etcd.headers.now(watcher.revision) }, 'progress');
     }
     if (isWanted) this.#scheduleProgress();
+  }
+
+  /** Sends the progress to each watch that asked for it, and whose client would resume from below `revision`. */
+  keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
+    for (const watch of this.#watches.values()) {
+      const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.hasSeenAll;
+      if (isDue && !this.stream.isFull && watch.judge()) this.#sendProgress(watch);
+    }
+  }
+
+  #sendProgress(watch: SingleWatch): void {
+    watch.sentRevision = watch.watcher.revision;
+    this.#send({ watchId: watch.id, header: this.etcd.headers.now(watch.sentRevision) }, 'progress');
   }
 
   #send(message: Partial<WatchResponse>, kind: keyof WatchTimes = 'control'): void {

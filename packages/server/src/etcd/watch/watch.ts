@@ -34,8 +34,12 @@ export class WatchService {
     };
     const watchStream = new WatchStream(this.#owner, watches, end, call);
     call.onCancel(() => end());
-    ends.push(this.#owner.onStop(() => end(etcdFailure('Stopped'))));
-    if (needsLeader) ends.push(this.#whenLeaderless(() => end(etcdFailure('NoLeader'))));
+    const sendAway = (reason: 'Stopped' | 'NoLeader'): void => {
+      watchStream.keepResumable(door.header.revision);
+      end(etcdFailure(reason));
+    };
+    ends.push(this.#owner.onStop(() => sendAway('Stopped')));
+    if (needsLeader) ends.push(this.#whenLeaderless(() => sendAway('NoLeader')));
   }
 
   /**

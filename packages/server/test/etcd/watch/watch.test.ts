@@ -380,6 +380,27 @@ test('progress is reported regularly to watches that asked for it and had no eve
   watching.stream.cancel();
 });
 
+test('a quiet watch that asked for progress stays ahead of compaction, and learns the last revision at a stop', async (t) => {
+  const server = await runEtcd(t);
+  const watching = new Watching(server);
+  for (const progressNotify of [false, true]) {
+    watching.create({ key: bytes('quiet'), progressNotify });
+    await watching.next();
+  }
+  const progress = async (): Promise<unknown> => {
+    const { watchId, header, events } = await watching.next();
+    return [watchId, header?.revision, events.length];
+  };
+  for (let count = 0; count < 17; count += 1) await put(server, 'busy');
+  assert.deepEqual(await progress(), [1, 18, 0]);
+  await put(server, 'busy');
+  await call(server, Compact, { revision: 19 });
+  assert.deepEqual(await progress(), [1, 19, 0]);
+  await put(server, 'busy');
+  await server.member.close();
+  assert.deepEqual(await progress(), [1, 20, 0]);
+});
+
 test('cancelling ends a watch for good; unknown ids are not answered', async (t) => {
   const server = await runEtcd(t);
   const watching = new Watching(server);

@@ -1,0 +1,49 @@
+/**
+ * Keeps quiet watches resumable [E23]. A client resumes a watch from the last revision that it was sent. If other keys are busy, that
+ * revision is soon compacted, and the watch would fail at the next member although it has missed nothing.
+ *
+ * All streams share one timer, because a member may have ten thousand of them.
+ */
+import { setImmediate } from 'node:timers/promises';
+import type { StoreReader } from '@quorate/replica';
+
+const ROUND_MS = 1_000;
+/** Number of streams that get their progress in one turn of the event loop. */
+const SLICE_STREAMS = 500;
+/** Share of the kept history by which a client may fall behind. The rest is its time to notice a frozen member. */
+const LAG_SHARE = 1 / 4;
+/** Lag in revisions that is always allowed. A short history would otherwise cause a message to every watch for each write. */
+const LAG_REVISIONS_MIN = 16;
+
+/** Returns the revision below which a watch's client must be sent the progress. */
+export function oldestSafeRevision({ revision, compactRevision }: StoreReader): number {
+  const lagMax = Math.max(LAG_REVISIONS_MIN, (revision - compactRevision) * LAG_SHARE);
+  return Math.max(compactRevision, revision - lagMax);
+}
+
+interface Participant {
+  keepResumable(): void;
+}
+
+const streams = new Set<Participant>();
+let timer: NodeJS.Timeout | undefined;
+
+export function joinRounds(stream: Participant): void {
+  streams.add(stream);
+  timer ??= setInterval(() => void round(), ROUND_MS).unref();
+}
+
+export function leaveRounds(stream: Participant): void {
+  streams.delete(stream);
+  if (streams.size > 0) return;
+  clearInterval(timer);
+  timer = undefined;
+}
+
+async function round(): Promise<void> {
+  let count = 0;
+  for (const stream of streams) {
+    stream.keepResumable();
+    if (++count % SLICE_STREAMS === 0) await setImmediate();
+  }
+}
