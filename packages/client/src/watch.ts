@@ -23,8 +23,9 @@ import { REFUSALS } from '@quorate/proto/refusals';
 import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
+import { ClusterGuard } from './common/cluster-guard.js';
 import { ClientError, isPassing } from './common/errors.js';
-import { ClusterGuard, cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
+import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 import { type GrpcCall, leave } from './transport/grpc-call.js';
@@ -124,7 +125,7 @@ export class WatchStreams {
     }
   }
 
-  /** A quiet watch can be far behind the store's revision. Moving it would then end it, although its member may only pause. */
+  /** At etcd, a quiet watch can be far behind the store's revision. Moving it would then end it, although its member may only pause. */
   async #leave(silent: GrpcCall, silentMs: number): Promise<void> {
     if (this.#nextRevision > 0 && silentMs < COMPACTED_WAIT_MS) {
       const request = { key: this.#range.key, revision: this.#nextRevision, countOnly: true, serializable: true };
@@ -154,6 +155,9 @@ export class WatchStreams {
       const revision = header?.revision ?? 0;
       this.#calls.highWater.see(header);
       if (created) {
+        const rewind = await this.#cluster.rewindOf(response, this.#calls, this.#range, this.#settings.signal);
+        if (rewind === 'unknown') return;
+        if (rewind !== undefined) throw rewind;
         this.#calls.hasMetVoter = true;
         if (this.#nextRevision === 0) this.#nextRevision = revision + 1;
         yield { revision: this.#nextRevision - 1, events: [] };

@@ -6,7 +6,8 @@ import { Numbering, systemClock } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { wireOf } from '../src/client.js';
-import { type ClientOptions, type ClientStore, connect, op, when } from '../src/index.js';
+import { Client, type ClientOptions, type ClientStore, connect, op, when } from '../src/index.js';
+import { Link } from './link.js';
 import { Relay } from './relay.js';
 import { type Servers, startServers } from './servers.js';
 import { withoutTickets } from './without-tickets.js';
@@ -69,6 +70,20 @@ describe('a write whose response is lost', () => {
     await auth.enable();
   });
   after(() => root.close().then(() => servers.stop()));
+
+  test("leaves a frozen member, also as a client's first write", async (t) => {
+    const link = await Link.to(servers.endpoints[0] as string);
+    const client = new Client({
+      endpoints: [link.endpoint, ...servers.endpoints],
+      auth: APP,
+      keepAliveTimeoutMs: 600_000,
+    });
+    t.after(() => Promise.all([client.close(), link.close()]));
+    await client.kv.get('app/first', { endpoint: link.endpoint });
+    link.isSilent = true;
+    await client.kv.put('app/first', '');
+    assert.equal(await versionOf('app/first'), 1);
+  });
 
   test('increments once, and returns its own sum', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });

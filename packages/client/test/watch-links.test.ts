@@ -134,3 +134,25 @@ describe('watches and leases of users', { skip: skipOf('etcd') }, () => {
     await events.return(undefined);
   });
 });
+
+for (const [name, storeRevision] of [
+  ['fails if the store has started empty under its old id', 3],
+  ['goes on at a member that only lags', 200],
+] as const) {
+  test(`a resumed watch ${name}`, async (t) => {
+    let memberRevision = 200;
+    const server = await answeringServer((method) => ({
+      header: { clusterId: 1n, revision: method === 'Watch' ? memberRevision : storeRevision },
+      created: true,
+    }));
+    const link = await Link.to(server.endpoint);
+    const client = new Client({ endpoints: [link.endpoint] });
+    t.after(() => Promise.all([client.close(), link.close(), server.stop()]));
+    const batches = client.watch({ key: 'a' }).batches();
+    await batches.next();
+    memberRevision = 2;
+    link.cut();
+    if (storeRevision < 200) await assert.rejects(batches.next(), { etcdName: 'ClusterIdMismatch' });
+    else assert.equal((await batches.next()).value?.revision, 200);
+  });
+}

@@ -2,7 +2,8 @@
 
 import { type KeyRange, onAbort, type WatchBatch, type WatchSettings } from '@quorate/api';
 import type { WatchResponse } from '@quorate/proto';
-import { ClusterGuard, createRequestOf, eventsOf } from '../common/watch-messages.js';
+import { ClusterGuard } from '../common/cluster-guard.js';
+import { createRequestOf, eventsOf } from '../common/watch-messages.js';
 import type { HttpWatches, Subscriber } from './http-watches.js';
 
 /**
@@ -88,6 +89,7 @@ class Inbox implements Subscriber {
       this.fail(error);
       return;
     }
+    if (created) void this.#checkRewind(response);
     // Prefer the last event's revision. The header's revision can be newer, so resuming from it could skip events.
     const revision = events.at(-1)?.kv?.modRevision ?? header?.revision ?? 0;
     if (created ? this.#isCreated : revision < this.#nextRevision) return;
@@ -99,6 +101,13 @@ class Inbox implements Subscriber {
     // Pause the watch only if several batches are unread. A single large batch does not mean that the reader is slow.
     if (this.#unread.length > 1 && this.#unreadBytes >= UNREAD_BYTES_MAX) this.leave();
     this.#wake();
+  }
+
+  async #checkRewind(response: WatchResponse): Promise<void> {
+    const rewind = await this.#cluster.rewindOf(response, this.#watches.calls, this.#range, this.#settings.signal);
+    if (rewind === undefined) return;
+    this.leave();
+    if (rewind !== 'unknown') this.fail(rewind);
   }
 
   fail(error: unknown): void {

@@ -37,7 +37,7 @@ interface Stream {
 }
 
 export class HttpWatches {
-  readonly #calls: HttpCalls;
+  readonly calls: HttpCalls;
   readonly #streams = new Set<Stream>();
   /** Watches that cannot start until the store's current revision has been read. */
   readonly #starting = new Set<Subscriber>();
@@ -51,7 +51,7 @@ export class HttpWatches {
   #cancelRetry: (() => void) | undefined;
 
   constructor(calls: HttpCalls) {
-    this.#calls = calls;
+    this.calls = calls;
   }
 
   add(subscriber: Subscriber): void {
@@ -68,7 +68,7 @@ export class HttpWatches {
     const request = { key: subscriber.request().key, countOnly: true, serializable: true };
     // If reading the current revision fails, the watch starts without one and the server picks the start revision. A permanent error is not
     // lost, because the watch request will report it.
-    const response = await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
+    const response = await this.calls.call(SERVICES['etcdserverpb.KV'].Range, request).catch(() => undefined);
     if (!this.#starting.delete(subscriber)) return;
     if (response?.header !== undefined) subscriber.startAt(response.header.revision + 1);
     this.#enqueue(subscriber);
@@ -131,7 +131,7 @@ export class HttpWatches {
     );
     if (oldest === undefined) return false;
     const isGone = (revision: number): Promise<boolean> =>
-      this.#calls
+      this.calls
         .call(
           SERVICES['etcdserverpb.KV'].Range,
           { key: oldest.key, revision, countOnly: true, serializable: true },
@@ -173,7 +173,7 @@ export class HttpWatches {
     const unanswered = [...stream.subscribers];
     const byId = new Map<number, Subscriber | undefined>();
     const requests = unanswered.map((one) => ({ createRequest: one.request() }));
-    for await (const response of this.#calls.stream(
+    for await (const response of this.calls.stream(
       SERVICES['etcdserverpb.Watch'].Watch,
       requests,
       stream.ended.signal,
@@ -227,7 +227,7 @@ export class HttpWatches {
     // A rate limit fails a new watch, but must not end one that only moves to another stream.
     if (error.code === 'busy' && this.#established.has(subscriber)) return true;
     return (
-      error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.#calls.renewsToken(error)
+      error.code === 'timeout' || (error instanceof ClientError && isPassing(error)) || this.calls.renewsToken(error)
     );
   }
 }

@@ -49,21 +49,3 @@ export function cancellationOf(
   const outcome = REFUSALS[code].passes === 'never' ? 'invalid' : 'rejected';
   return new ClientError(status.grpcCode, outcome, status.message, { endpoint, refusal: code });
 }
-
-/** Notices that a watch has reconnected to another cluster, where its revision means nothing. */
-export class ClusterGuard {
-  #id: bigint | undefined;
-
-  /** Whether the watch has had a response. */
-  get isKnown(): boolean {
-    return this.#id !== undefined;
-  }
-
-  /** Returns the watch's error if the response comes from another cluster than the first did. */
-  errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
-    const id = header?.clusterId ?? 0n;
-    if (id === 0n || id === (this.#id ??= id)) return undefined;
-    const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
-    return new ClientError(grpcCode, 'rejected', text, { endpoint });
-  }
-}

@@ -1,0 +1,50 @@
+/** Notices that a watch has reconnected to another cluster, where its revision means nothing. */
+
+import type { KeyRange } from '@quorate/api';
+import { ETCD_ERRORS, type ResponseHeader, SERVICES, type WatchResponse } from '@quorate/proto';
+import { ClientError } from './errors.js';
+import type { Wire } from './wire-backend.js';
+
+export class ClusterGuard {
+  /** The header with the highest revision so far. */
+  #latest: ResponseHeader | undefined;
+
+  /** Whether the watch has had a response. */
+  get isKnown(): boolean {
+    return this.#latest !== undefined;
+  }
+
+  /** Returns the watch's error if the response comes from another cluster than the first did. */
+  errorOf({ header }: WatchResponse, endpoint?: string): ClientError | undefined {
+    if (header === undefined || header.clusterId === 0n) return undefined;
+    this.#latest ??= header;
+    if (header.clusterId !== this.#latest.clusterId) return mismatch(endpoint);
+    if (header.revision > this.#latest.revision) this.#latest = header;
+    return undefined;
+  }
+
+  /**
+   * Takes the response that confirms a resumed watch, and resolves with the watch's error if the store's revision has gone back. A container
+   * without a volume starts empty under its old cluster id. A member that merely lags looks the same, until a linearizable read. If that
+   * read fails, the result is `unknown`, and the watch must resume again.
+   */
+  async rewindOf(
+    { header }: WatchResponse,
+    calls: Pick<Wire, 'call'>,
+    { key }: KeyRange,
+    signal: AbortSignal,
+  ): Promise<ClientError | 'unknown' | undefined> {
+    const seen = this.#latest?.revision ?? 0;
+    if ((header?.revision ?? seen) >= seen) return undefined;
+    const read = await calls
+      .call(SERVICES['etcdserverpb.KV'].Range, { key, countOnly: true }, { signal })
+      .catch(() => undefined);
+    if (read === undefined) return 'unknown';
+    return (read.header?.revision ?? seen) < seen ? mismatch(undefined) : undefined;
+  }
+}
+
+function mismatch(endpoint: string | undefined): ClientError {
+  const { grpcCode, text } = ETCD_ERRORS.ClusterIdMismatch;
+  return new ClientError(grpcCode, 'rejected', text, { endpoint });
+}
