@@ -2,10 +2,8 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
-import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions, ClientStore } from '../src/index.js';
-import { tryOnce } from '../src/try-once.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 
@@ -60,20 +58,6 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
     const watch = clientOf(t, free, { endpoints: [full.endpoint, free.endpoint] }).watch({ key: 'a' });
     assert.equal((await watch.batches().next()).value?.revision, 7);
-  });
-
-  test('the try-once mode repeats neither a read nor a write that was refused', async (t) => {
-    const { Put, Range } = SERVICES['etcdserverpb.KV'];
-    const paths: string[] = [];
-    const server = await fakeServer((stream, path) => {
-      paths.push(path);
-      refuse(stream, 14, 'etcdserver: no leader');
-    });
-    t.after(() => server.stop());
-    const [options, request] = [{ endpoints: [server.endpoint], backoffMs: 1 }, { key: Buffer.from('a') }];
-    await assert.rejects(tryOnce(options, Range, request, {}), { etcdName: 'NoLeader' });
-    await assert.rejects(tryOnce(options, Put, request, {}), { etcdName: 'NoLeader', outcome: 'rejected' });
-    assert.deepEqual(paths, [Range.path, Put.path]);
   });
 
   test('a request that is too large for a proxy is invalid, and is sent once', async (t) => {

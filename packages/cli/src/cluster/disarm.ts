@@ -1,14 +1,14 @@
 /** `quorate disarm`: ends the alarm CORRUPT. The alarm NOSPACE needs no command, because it ends once the store has room. */
 import { SERVICES } from '@quorate/proto';
 import { print } from '../common/io.js';
-import { callOnce } from '../connection/call-once.js';
 import type { Context } from '../connection/client-command.js';
+import { singleCall } from '../connection/single-call.js';
 
 const { Alarm } = SERVICES['etcdserverpb.Maintenance'];
 
 export async function disarm(context: Context): Promise<void> {
-  const { alarms } = await callOnce(context, Alarm, { action: 'GET', alarm: 'CORRUPT' });
-  for (const { memberID, alarm } of alarms) await callOnce(context, Alarm, { action: 'DEACTIVATE', memberID, alarm });
+  const { alarms } = await singleCall(context, Alarm, { action: 'GET', alarm: 'CORRUPT' });
+  for (const { memberID, alarm } of alarms) await singleCall(context, Alarm, { action: 'DEACTIVATE', memberID, alarm });
   const ended = alarms.length > 0;
   const text = ended
     ? 'ended the alarm CORRUPT. That repairs nothing: `quorate check` raises it again if the members still differ without a majority\n'

@@ -2,7 +2,7 @@
 import type { ClientError, ErrorKind } from '@quorate/client';
 import { EXIT, type ExitCode } from '../common/io.js';
 
-/** `once` is callOnce(), `admin` is clientFailure(), and `backup` is the choice of a backup's source. */
+/** `once` is singleCall(), `admin` is clientFailure(), and `backup` is the choice of a backup's source. */
 export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
 
 type Failure = Partial<Pick<ClientError, 'refusal' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
@@ -10,7 +10,7 @@ type Cause = NonNullable<Failure[Exclude<keyof Failure, 'kind'>]> | 'any';
 
 /** The first row that matches counts. Without a row, the kind of the error decides. */
 const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode | 'by kind'])[] = [
-  // The member has not begun the request, so callOnce() may send even a write to the next one.
+  // The member has not begun the request, so singleCall() may send even a write to the next one.
   [
     'once',
     ['NoLeader', 'NoRoom', 'Starting', 'TooManyRequests', 'RateLimited', 'NotSupportedForLearner'],

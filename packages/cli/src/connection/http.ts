@@ -1,20 +1,26 @@
 /** Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client (client.ts). */
 
+import { setTimeout as delay } from 'node:timers/promises';
 import { printable } from '@quorate/server/common/printable';
 import { socketPathIn } from '@quorate/server/common/shared-socket';
 import { type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure } from '../common/io.js';
+import { noneServed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 import { exitCodeOf } from './exit-codes.js';
-import { failOver, outcomeUnknown, PROXY_FAILURES, TryNext } from './failover.js';
 import { callSecurity } from './tls-options.js';
+
+/** Time after which the next endpoint is probed too, as in the client's search. */
+const HEAD_START_MS = 500;
+const SILENT = 'no response in time';
 
 export interface Call {
   readonly method: 'GET' | 'POST' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
+  readonly signal?: AbortSignal;
   /** Whether the request is safe to repeat. Default: true for GET. */
   readonly isRepeatable?: boolean;
   /** Whether a response with this status sends the request on to the next endpoint. Default: 503, and for a GET also 502 and 504. */
@@ -38,10 +44,57 @@ export async function ask(
   });
 }
 
+/**
+ * Resolves with the first address that responds to a probe or refuses it, or with undefined if all stay silent until the timeout. A frozen
+ * member accepts a connection, so only a response shows that it is worth a request.
+ */
+async function firstAwake(reach: Reach, addresses: readonly string[]): Promise<string | undefined> {
+  const anonymous = { ...reach, credentials: undefined };
+  const probes = addresses.map((address) => ({ address, ending: new AbortController() }));
+  const responses = probes.map(async ({ address, ending: { signal } }, index) => {
+    await delay(index * HEAD_START_MS, undefined, { signal });
+    await ask(anonymous, address, { method: 'GET', path: '/version', signal }).catch((error: unknown) => {
+      if (error instanceof RequestFailure && error.message.endsWith(SILENT)) throw error;
+    });
+    return address;
+  });
+  const first = await Promise.any(responses).catch(() => undefined);
+  for (const { ending } of probes) ending.abort();
+  return first;
+}
+
+/**
+ * Tries each endpoint once, the silent ones last, and resolves with the first result. Any error other than TryNext ends the search. The
+ * last endpoint needs no probe unless `probesLast` is set.
+ */
+export async function failOver<Result>(
+  reach: Reach,
+  attemptAt: (address: string) => Promise<Result>,
+  {
+    probesLast = false,
+    reasons: earlier = [],
+  }: { readonly probesLast?: boolean; readonly reasons?: readonly string[] } = {},
+): Promise<Result> {
+  const reasons = [...earlier];
+  const untried = [...reach.addresses];
+  while (untried.length > 0) {
+    const address = untried.length > 1 || probesLast ? await firstAwake(reach, untried) : untried[0];
+    if (address === undefined) break;
+    untried.splice(untried.indexOf(address), 1);
+    try {
+      return await attemptAt(address);
+    } catch (error) {
+      if (!(error instanceof TryNext)) throw error;
+      reasons.push(error.message);
+    }
+  }
+  throw noneServed([...untried.map((address) => `${address}: ${SILENT}`), ...reasons]);
+}
+
 /** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
 export function request(reach: Reach, call: Call): Promise<ClientResponse> {
   const { triesNext = (status) => status === 503 || (call.method === 'GET' && PROXY_FAILURES.has(status)) } = call;
-  return failOver(reach.addresses, async (address) => {
+  return failOver(reach, async (address) => {
     const response = await attempt(reach, address, call);
     if (triesNext(response.status)) throw new TryNext(`${address}: ${errorTextOf(response)}`);
     return response;

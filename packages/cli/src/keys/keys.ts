@@ -6,8 +6,8 @@ import { messageOf } from '@quorate/api/common/errors';
 import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { callOnce } from '../connection/call-once.js';
 import type { Context } from '../connection/client-command.js';
+import { singleCall } from '../connection/single-call.js';
 import { revisionOf } from './past.js';
 import type { PastOptions } from './past-options.js';
 
@@ -22,7 +22,7 @@ export async function put(context: Context, key: string, value: string | Buffer,
   const bytes = typeof value === 'string' ? bytesOfArgument(value) : value;
   // One transaction writes the key and tells whether the key existed.
   const change = { requestPut: { key: keyBytes, value: bytes } };
-  const { succeeded, responses } = await callOnce(
+  const { succeeded, responses } = await singleCall(
     context,
     Txn,
     createOnly
@@ -44,7 +44,7 @@ export async function get(context: Context, key: string, options: GetOptions): P
   const keyBytes = keyOf(key);
   const serializable = options.consistency === 'serializable';
   const revision = await revisionOf(context, options);
-  const [found] = (await callOnce(context, Range, { key: keyBytes, serializable, revision })).kvs;
+  const [found] = (await singleCall(context, Range, { key: keyBytes, serializable, revision })).kvs;
   if (found === undefined) throw notFound();
   const value = Buffer.from(found.value);
   if (context.json) {
@@ -59,7 +59,7 @@ export async function get(context: Context, key: string, options: GetOptions): P
 
 export async function del(context: Context, key: string): Promise<void> {
   const keyBytes = keyOf(key);
-  const { deleted } = await callOnce(context, DeleteRange, { key: keyBytes });
+  const { deleted } = await singleCall(context, DeleteRange, { key: keyBytes });
   if (deleted === 0) throw notFound();
   print(context.io, context, { ...named('key', keyBytes), deleted: true }, 'deleted\n');
 }

@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { nobodyAt, quorate as plainQuorate, runHangingUp } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { type Mode, testModes } from '@quorate/testkit/servers/modes';
+import { Mode, testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import { bytesOfArgument, isText, textOfBytes } from '../../src/common/argument-bytes.js';
@@ -180,9 +180,9 @@ testModes(
     const { address: healthy } = await runEtcd(t);
     assert.equal((await quorate(['put', 'a', 'b', '-e', address, '-e', healthy])).code, 0);
     assert.equal((await quorate(['get', 'a', '-e', address, '-e', healthy])).out, 'b\n');
-    const alone = await quorate(['put', 'a', 'b', '-e', address]);
+    const alone = await quorate(['put', 'a', 'b', '--timeout', '2s', '-e', address]);
     assert.equal(alone.code, 4);
-    assert.deepEqual(await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address]), alone);
+    assert.equal((await quorate(['put', 'a', 'b', '--timeout', '1000h', '-e', address, '-e', healthy])).code, 0);
     assert.ok(alone.err.startsWith(`quorate: ${address}: no leader: less than a majority`), alone.err);
     assert.match(alone.err, /save a snapshot .* restore it, or let that member continue alone/);
   },
@@ -216,6 +216,27 @@ testModes('each endpoint has its own time limit', async (t, mode) => {
   assert.deepEqual([put.code, get.code], [5, 3], put.err + get.err);
 });
 
+test('a member that has too many requests is skipped', async (t) => {
+  const busy = await runPlainEtcd(t, { door: failing({ ...NO_LEADER, code: 'busy' }) });
+  const { address } = await runPlainEtcd(t);
+  assert.equal((await plainQuorate(['put', 'a', 'b', '-e', busy.address, '-e', address])).out, 'created\n');
+});
+
+testModes('commands pass a frozen endpoint, and send no write to it', async (t, { quorate, runEtcd }) => {
+  const { member, address } = await runEtcd(t);
+  const server = createTcpServer((socket) => socket.on('error', () => {}).resume());
+  await once(server.listen(0, 'localhost'), 'listening');
+  t.after(() => server.close());
+  const frozen = `localhost:${(server.address() as AddressInfo).port}`;
+  await Promise.all([member.kv.put('a', '1'), member.kv.put('b', '1')]);
+  const passing = ['get a', 'put c 1', 'del b', 'ls', 'history a', 'member list'].map(async (line) => {
+    const { code, err } = await quorate([...line.split(' '), '--timeout', '1000h', '-e', frozen, '-e', address]);
+    assert.equal(code, 0, `${line}: ${err}`);
+  });
+  const [alone] = await Promise.all([quorate(['put', 'a', '2', '--timeout', '500ms', '-e', frozen]), ...passing]);
+  assert.deepEqual([alone.code, alone.err], [4, `quorate: ${frozen}: no response in time\n`]);
+});
+
 testModes('a serializable read needs no leader, not even to log in', async (t, { quorate, runEtcd }) => {
   const { member, address } = await runEtcd(t, {
     door: (door) =>
@@ -225,7 +246,7 @@ testModes('a serializable read needs no leader, not even to log in', async (t, {
   });
   await member.kv.put('a', 'b');
   assert.equal((await quorate(['get', 'a', '--consistency', 'serializable', '-e', address])).out, 'b\n');
-  assert.equal((await quorate(['get', 'a', '-e', address])).code, 4);
+  assert.equal((await quorate(['get', 'a', '--timeout', '1s', '-e', address])).code, 4);
 });
 
 test('a change after too many failed logins is refused, and its outcome is known', async (t) => {
@@ -238,7 +259,26 @@ test('a change after too many failed logins is refused, and its outcome is known
   assert.equal(refused.code, 1);
 });
 
-testModes('a change whose response is lost is never sent again, a read is', async (t, mode) => {
+test('a change whose response is lost is repeated, and applied once', async (t) => {
+  let losses = 0;
+  const server = await runPlainEtcd(t, {
+    door: (door) =>
+      doorWith(door, {
+        execute: (command, done, ...rest) => door.execute(command, losses-- > 0 ? () => done(UNKNOWN) : done, ...rest),
+      }),
+  });
+  // A change of roles gives this server the cluster version that has sessions.
+  assert.equal((await plainQuorate(['role', 'add', 'any', '-e', server.address])).code, 0);
+  for (const [line, out] of Object.entries({ 'put --create a b': 'created\n', 'del a': 'deleted\n' })) {
+    losses = 1;
+    const ran = await plainQuorate([...line.split(' '), '-e', server.address]);
+    assert.deepEqual([ran, losses], [{ code: 0, out, err: '' }, -1]);
+  }
+});
+
+test('without sessions, a change whose response is lost is never sent again, a read is', async (t) => {
+  // A server of this mode stays at a cluster version that has no sessions.
+  const mode = new Mode('none');
   const { quorate, runEtcd } = mode;
   const hangingUp = await runSilent(t, mode, true);
   const { member, address } = await runEtcd(t);
@@ -284,11 +324,13 @@ test("a proxy's own error leaves a change's outcome open, and sends a read to th
     await once(proxy.listen(0, 'localhost'), 'listening');
     t.after(() => proxy.close());
     const flags = ['--timeout', '1000h', '-e', `localhost:${(proxy.address() as AddressInfo).port}`, '-e', address];
-    const lines = ['put a b', 'member remove other', 'get a', 'member list'];
+    assert.equal((await plainQuorate(['put', 'a', 'b', ...flags.slice(0, -2)])).code, 5);
+    // The client prefers the endpoint that speaks HTTP/2.
+    const lines = ['put b c', 'member remove other', 'get a', 'member list'];
     const runs = await Promise.all(lines.map((line) => plainQuorate([...line.split(' '), ...flags])));
     assert.deepEqual(
       runs.map(({ code }) => code),
-      [5, 5, 3, 0],
+      [0, 5, 3, 0],
       JSON.stringify(runs),
     );
   }
@@ -323,7 +365,7 @@ testModes(
   'a change that is lost over HTTP/1.1 is not sent again either',
   async (t, { quorate, runEtcd, serverPair }) => {
     const [hangingUp, { address }] = [await runHangingUp(t, serverPair), await runEtcd(t)];
-    assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', address])).code, 5);
+    assert.equal((await quorate(['put', 'a', 'b', '-e', hangingUp, '-e', await nobodyAt()])).code, 5);
     assert.equal((await quorate(['get', 'a', '-e', hangingUp, '-e', address])).code, 3);
   },
 );

@@ -94,8 +94,6 @@ export interface ClientConfig {
   readonly security: ConnectionOptions;
   readonly auth: Credentials | undefined;
   readonly settings: Settings;
-  /** Whether a failed attempt ends its call. Only try-once.ts sets it. */
-  readonly triesOnce?: boolean;
 }
 
 export function configOf(options: unknown): ClientConfig {

@@ -63,7 +63,6 @@ export class Calls {
   hasMetVoter = false;
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
-  readonly #triesOnce: boolean;
   readonly #tokens: Tokens;
   readonly #pending = new PendingCalls();
   readonly #closing = new AbortController();
@@ -72,12 +71,11 @@ export class Calls {
   /** The request for a token needs no place. */
   readonly #admission: Admission;
 
-  constructor({ origins, security, auth, settings, triesOnce = false }: ClientConfig, leaseClock: LeaseClock) {
+  constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
     this.#admission = new Admission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
-    this.#triesOnce = triesOnce;
     this.#tokens = new Tokens(
       auth === undefined
         ? undefined
@@ -191,6 +189,13 @@ export class Calls {
     return this.#tokens.renew(refusal);
   }
 
+  /** See search.ts. */
+  async searchOnce(): Promise<void> {
+    const call = this.#begin(this.settings.callTimeoutMs, undefined);
+    const found = await call.within(this.#endpoints.any()).finally(() => this.#pending.delete(call));
+    if (found === undefined) throw interrupted(call);
+  }
+
   /** Makes later calls go to another member, if they would go to this endpoint's. */
   avoid(endpoint: string): void {
     const connection = this.#endpoints.ready(endpoint);
@@ -302,7 +307,6 @@ export class Calls {
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
     // The refusal of a ticket is no news for the caller, so it does not become the call's last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
-    if (this.#triesOnce) throw clientFailure;
     call.backoff ??= this.backoff();
     const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;

@@ -1,0 +1,92 @@
+/** Makes the single call of a command such as `put`: through the client, or as JSON if no endpoint speaks HTTP/2. */
+import { outcomeOf } from '@quorate/api/common/call-failures';
+import { messageOf } from '@quorate/api/common/errors';
+import { Client, ClientError } from '@quorate/client';
+import { searchOnce } from '@quorate/client/search';
+import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';
+import { plainMessage } from '../common/advice.js';
+import { CliFailure, EXIT } from '../common/io.js';
+import { noneServed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';
+import { isShared, settingsOf, storeFailure } from './client.js';
+import type { Reach } from './client-command.js';
+import { loginHeaders } from './credentials.js';
+
+/**
+ * Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the timeout, and a write is applied once.
+ * `reasons` are the failures of endpoints that `reach` no longer lists.
+ */
+export async function singleCall<Request, Response>(
+  reach: Reach,
+  method: Method<Request, Response, 'unary'>,
+  request: MessageInit<Request>,
+  reasons: readonly string[] = [],
+): Promise<Response> {
+  const { addresses, credentials } = reach;
+  const deadlineMs = performance.now() + reach.timeoutMs;
+  const client = new Client(settingsOf({ ...reach, credentials: undefined }));
+  try {
+    const problem = await searchOnce(client).then(() => undefined, messageOf);
+    // The call carries the password, because a token needs a leader, which a serializable read must do without.
+    if (problem === undefined) return await client.call(method, request, { metadata: loginHeaders(credentials) });
+    if (isShared(reach)) throw noneServed([`${addresses[0]}: ${problem}`]);
+  } catch (error) {
+    if (!(error instanceof ClientError)) throw error;
+    const address = error.endpoint?.replace(/^https?:\/\//, '') ?? addresses.join();
+    const failure = attemptFailure(address, error);
+    if (!(failure instanceof TryNext)) throw failure;
+    // The client gives up at a timeout or a rate limit, but each endpoint has its own.
+    const others = addresses.filter((one) => one.toLowerCase() !== address.toLowerCase());
+    const goesOn = error.grpcName !== 'UNAVAILABLE' && others.length > 0 && others.length < addresses.length;
+    if (!goesOn) throw noneServed([...reasons, failure.message]);
+    return await singleCall({ ...reach, addresses: others }, method, request, [...reasons, failure.message]);
+  } finally {
+    await client.close();
+  }
+  const { failOver } = await import('./http.js');
+  const timeoutMs = addresses.length > 1 ? reach.timeoutMs : Math.max(1, deadlineMs - performance.now());
+  const rest = { ...reach, timeoutMs };
+  // The search also fails at a frozen member. A write that was sent there would have an unknown outcome.
+  return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
+}
+
+/** Makes the call at the JSON gateway, for an endpoint without HTTP/2, such as a proxy. */
+async function callAsJson<Request, Response>(
+  reach: Reach,
+  address: string,
+  method: Method<Request, Response>,
+  request: MessageInit<Request>,
+): Promise<Response> {
+  const { attempt } = await import('./http.js');
+  const isRepeatable = method.name === 'Range';
+  const call = {
+    method: 'POST',
+    path: method.httpPaths[0] ?? '',
+    body: method.request.toJson(request),
+    isRepeatable,
+  } as const;
+  const { status, body, refusal } = await attempt(reach, address, call);
+  let failure: { readonly code?: unknown; readonly message?: unknown } = {};
+  try {
+    if (status === 200) return method.response.fromJson(JSON.parse(body));
+    failure = { ...JSON.parse(body) };
+  } catch {
+    // The response did not come from the JSON gateway.
+  }
+  const { code: grpcCode, message } = failure;
+  if (typeof grpcCode !== 'number' || typeof message !== 'string') {
+    // A full member refuses in plain text, before its gateway sees the request.
+    if (refusal === 'NoRoom') throw new TryNext(`${address}: ${plainMessage(body.trim())}`);
+    if (!PROXY_FAILURES.has(status)) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
+    const outcome = isRepeatable ? 'rejected' : 'unknown';
+    throw attemptFailure(address, new ClientError(GRPC_CODES.UNAVAILABLE, outcome, `HTTP status ${status}`));
+  }
+  const outcome = outcomeOf({ grpcCode, message, refusal, stage: 'answered' }, isRepeatable);
+  throw attemptFailure(address, new ClientError(grpcCode, outcome, message, { refusal }));
+}
+
+function attemptFailure(address: string, error: ClientError): Error {
+  const reason = `${address}: ${plainMessage(error.message)}`;
+  const failure = storeFailure(error, 'once');
+  if (failure.exitCode === EXIT.unavailable) return new TryNext(reason);
+  return failure.exitCode === EXIT.unknown ? outcomeUnknown(reason, error) : failure;
+}
