@@ -6,7 +6,7 @@ BIN := node_modules/.bin
 GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image freeze simulate calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -81,6 +81,9 @@ freeze: build ## keep this release's programs, data and public names for the tes
 
 simulate: build ## run clusters under virtual time and faults, from a fresh seed, for a minute; failures print how to replay them
 	@node packages/simulator/dist/src/bin.js --seed $$(date +%s) --minutes 1
+
+failover: build ## fail a member under every kind of program, in about 10 minutes; CELLS='balancer frozen', SECURE=1, HAPROXY=1
+	@node tools/dist/failover.js
 
 calls: build ## call every public function 100,000 times with every kind of value, while members are killed; SEED=n repeats a run
 	@node packages/system-tests/dist/test/every-call/bin.js $(if $(SEED),--seed $(SEED))

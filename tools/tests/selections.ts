@@ -4,8 +4,8 @@ import { matches } from './files.js';
 /** The files that `make test` leaves out. Any other file is in the first tier, where it can start no program that needs installing. */
 const SECOND_TIER = [
   // These files start many processes, or install packages.
-  ...['browser/', 'deploy/', 'every-call/', 'kubeadm/', 'package/', 'playground/', 'processes/']
-    .concat('releases/locks-', 'releases/queue-', 'releases/schedule-')
+  ...['browser/', 'deploy/', 'every-call/', 'failover/', 'kubeadm/', 'package/', 'playground/', 'processes/']
+    .concat('releases/failover-', 'releases/locks-', 'releases/queue-', 'releases/schedule-')
     .map((part) => `system-tests/test/${part}`),
   ...['backup/snapshot-command.', 'keys/', 'migrate/', 'program.', 'serve/dev.', 'serve/signals.'].map(
     (part) => `cli/test/${part}`,
