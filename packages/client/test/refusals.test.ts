@@ -31,8 +31,8 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
 
   test('a write that the budget of release 0.7.0 has refused unread is repeated, and an evicted one is not', async (t) => {
     const statuses = [8, 8, 0, 14];
-    const server = await fakeServer((stream) => {
-      const status = statuses.shift() ?? 0;
+    const server = await fakeServer((stream, path) => {
+      const status = path.endsWith('Put') ? (statuses.shift() ?? 0) : 0;
       if (status === 0) succeed(stream);
       else refuse(stream, status, FULL);
     });
@@ -43,7 +43,8 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
 
   test('a code counts whatever its text, and a code of a later release leaves the decision to the status', async (t) => {
     const codes = ['NoRoom', 'RateLimited', 'FromTheFuture'];
-    const server = await fakeServer((stream) => {
+    const server = await fakeServer((stream, path) => {
+      if (!path.endsWith('Put')) return succeed(stream);
       const status = { 'grpc-status': 8, 'grpc-message': 'new words', 'quorate-refusal': codes.shift() };
       stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
     });
