@@ -189,4 +189,13 @@ export const requests: readonly Mutant[] = [
     ],
     test: storeTest('store.property'),
   },
+  {
+    bug: 'own',
+    name: 'proposal-waits-for-its-index',
+    planted: "requests: a deposed leader's proposal waits until other writes fill its log index",
+    kind: 'liveness',
+    edits: [inReplica('core/requests/requests', 'this.#appliedTerm = term;', '')],
+    test: 'packages/simulator/dist/test/liveness-run.test.js',
+    outOfReach: 'new requests fill the log in these runs; runs that send nothing new are in that test',
+  },
 ];

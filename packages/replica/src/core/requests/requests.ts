@@ -460,7 +460,7 @@ export class Requests {
     for (const { request } of this.#forwarded.takeIf(() => true)) this.end(request, outcomeUnknown);
   }
 
-  /** Ends all requests, because this member stops. */
+  /** Ends all requests, because this member stops or cannot reach its leader. */
   failAll(reason: Failure): void {
     this.failWaiting(reason);
     this.failUndecided();

@@ -34,8 +34,7 @@ export class DeafLeader {
     this.#waitedTicks = isWaiting ? this.#waitedTicks + 1 : 0;
     if (this.#waitedTicks < this.#patienceTicks) return;
     this.#waitedTicks = 0;
-    requests.failWaiting(noLeader);
-    requests.giveUp(leader);
+    requests.failAll(noLeader);
     reads.reissue(Number.POSITIVE_INFINITY);
     reads.failWaiting();
   }

@@ -3,7 +3,7 @@ import type { Member } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
-import { Cuts, type Link, linkOf } from './cuts.js';
+import { Cuts, type Link, linkOf, linksBetween } from './cuts.js';
 import { Director } from './director.js';
 import { MEMBERS_MAX, Membership } from './membership.js';
 import { signalEnd } from './signs.js';
@@ -24,6 +24,8 @@ export class Nemesis {
   readonly #membership: Membership;
   /** One cleanup function per active fault. Calling the function ends the fault. */
   readonly #ends = new Set<() => void>();
+  /** The only members that are restarted after healOnly(). */
+  #healed: readonly Member[] | undefined;
   readonly #counts = new Map<FaultName, number>();
 
   constructor(world: World) {
@@ -51,14 +53,16 @@ export class Nemesis {
     this.#director.end();
     for (const end of this.#ends) end();
     this.#cuts.clear();
-    for (const member of this.#world.members) {
-      member.resume();
-      member.disk.resume();
-      member.disk.limitTo(Number.POSITIVE_INFINITY);
-      replaceIfRefused(member);
-      member.start();
-    }
+    for (const member of this.#world.members) revive(member);
     this.#membership.finishChanges();
+  }
+
+  /** Ends the faults of these members and of the links between them. All other faults last for good. */
+  healOnly(members: readonly Member[]): void {
+    this.#healed = members;
+    this.#ends.clear();
+    this.#cuts.remove(linksBetween(members, members));
+    for (const member of members) revive(member);
   }
 
   #later(): void {
@@ -220,6 +224,7 @@ export class Nemesis {
 
   /** Schedules the restart of a member whose process has ended. */
   restartLater(member: Member): void {
+    if (this.#healed?.includes(member) === false) return;
     if (!this.#world.isStorm) {
       this.#world.schedule.after(1, () => {
         replaceIfRefused(member);
@@ -298,6 +303,14 @@ export class Nemesis {
     disk.hang();
     this.#during(() => disk.resume());
   }
+}
+
+function revive(member: Member): void {
+  member.resume();
+  member.disk.resume();
+  member.disk.limitTo(Number.POSITIVE_INFINITY);
+  replaceIfRefused(member);
+  member.start();
 }
 
 /** Wipes the disk of a member that has rejected its data directory, as an operator would. */
