@@ -1,7 +1,8 @@
 /** The base of all adapters: a store that may still be opening, and the prefix of their keys in it. */
-import type { Store, StoreError } from '@quorate/api';
+import type { Store } from '@quorate/api';
 import { STORED_MS_MAX, type Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
+import { withFallback } from '@quorate/api/common/fallback';
 
 export interface AdapterOptions {
   /** The beginning of every key that the adapter writes. */
@@ -30,20 +31,10 @@ export class Prefixed {
     this.prefix = prefix;
   }
 
-  /**
-   * Runs a write, and repeats it once if its response was lost, as when a host or a leader dies. The libraries do not retry: they expect
-   * that of their store, as Redis's clients do it.
-   */
+  /** Runs a write. The libraries do not retry, so a store without sessions gets one repetition after a lost response. */
   async write<Result>(send: Send<Result>, repeat: Send<Result> = send): Promise<Result> {
     const store = await this.store;
-    try {
-      return await send(store);
-    } catch (error) {
-      const { kind, code } = error as StoreError;
-      if (kind !== 'outcome-unknown' || code === 'timeout') throw error;
-      // The first error says that the write may have been applied, which the second one might deny.
-      return await repeat(store).catch(() => Promise.reject(error as StoreError));
-    }
+    return (await withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1)).result;
   }
 
   async get(key: string): Promise<Buffer | undefined> {

@@ -135,3 +135,9 @@ export function isTooLarge(error: unknown): boolean {
 export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
+
+/** Returns the error of a step that follows a write. The step's own error would say that nothing was written. */
+export function afterWrite(written: string, cause: unknown): StoreError {
+  const code = cause instanceof StoreError ? cause.code : 'outcome-unknown';
+  return new StoreError(code, 'unknown', `${written}, but the next step has failed: ${messageOf(cause)}`, { cause });
+}

@@ -1,9 +1,8 @@
 /** Retries background work while the store is unreachable. */
 import { backoffMs, jittered } from '../common/backoff.js';
-import { type Bounds, budget } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { BasicStore } from '../store/basic-store.js';
+import type { BasicStore } from '../store/basic-store.js';
 import { messageWithCauses } from './messages.js';
 
 /** Pause in milliseconds after the first failure. It doubles up to PAUSE_MS_MAX. */
@@ -68,38 +67,4 @@ export async function persist<Result>(
     await pause(store.clock, jittered(backoffMs(retries, PAUSE_MS, PAUSE_MS_MAX), store.random()), signal);
   }
   return undefined;
-}
-
-const REPEATS_MAX = 3;
-
-export interface Certain<Result> {
-  readonly result: Result;
-  /** The error of the first attempt, if that attempt may have been applied. */
-  readonly doubt: StoreError | undefined;
-  /** Returns what is left of the call's time. */
-  readonly left: () => Bounds;
-}
-
-/**
- * Retries a write whose outcome is unknown, within one deadline. Use only for idempotent writes. If no retry succeeds, the outcome stays
- * unknown, whatever the retries have failed with.
- */
-export async function certain<Result>(
-  store: BasicStore,
-  call: Bounds,
-  write: (bounds: Bounds, isRepeated: boolean) => Promise<Result>,
-): Promise<Certain<Result>> {
-  const deadlineMs = call.deadlineMs ?? BasicStore.backendOf(store).callTimeoutMs;
-  const left = budget(store.clock, deadlineMs === undefined ? call : { ...call, deadlineMs });
-  let doubt: StoreError | undefined;
-  for (let repeats = 0; ; repeats += 1) {
-    try {
-      // The first attempt leaves the default deadline to the backend, which needs no timer for it.
-      return { result: await write(repeats === 0 ? call : left(), repeats > 0), doubt, left };
-    } catch (error) {
-      if (!(error instanceof StoreError)) throw error;
-      if (error.outcome === 'unknown') doubt ??= error;
-      if (error.outcome !== 'unknown' || repeats === REPEATS_MAX) throw doubt ?? error;
-    }
-  }
 }

@@ -100,7 +100,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
    * - Fields that the schema strips are lost, because the result replaces the whole value. Use `z.looseObject()` to keep them.
    *
    * With the `once` option:
-   * - update() returns the key's current value instead of the written value.
+   * - update() returns the key's current value instead of the written value, unless that read fails.
    * - `change` is not called if an update with the same `once` id has already succeeded.
    */
   async update(change: (old: Output) => Input | PromiseLike<Input>, options: PutOptions = {}): Promise<Output> {
@@ -125,6 +125,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // object that the schema shares between reads.
       const next = await this.#codec.encode(await make(copyOf(old)));
       await this.#codec.checkUpdate?.(old, next);
+      const written = await this.#codec.decode(octets(next));
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
@@ -132,11 +133,10 @@ export class Value<Input, Output = Input, Absent = undefined> {
         ...(found !== undefined && found.lease !== 0n && !hasLease && { keepLease: true }),
       } as PutOptions);
       if (succeeded) {
-        const written = await this.#codec.decode(octets(next));
         if (taken.once === undefined) return written;
         // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
-        // that is really stored.
-        return (await this.#read(await this.#store.kv.get(this.#key, left()))) ?? written;
+        // that is really stored. An error of that read would wrongly say that nothing was written.
+        return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
       }
       await pause(this.#store.clock, this.#store.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), taken.signal);
     }

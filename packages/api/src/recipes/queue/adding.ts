@@ -2,12 +2,12 @@
 import { shown, textOf } from '../../arguments/values.js';
 import { type Bounds, budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
+import { type Written, withFallback } from '../../common/fallback.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import type { Transaction } from '../../store/writes.js';
 import { firstOf } from '../results.js';
-import { type Certain, certain } from '../retry.js';
 import { type QueueKeys, unparsedJobIn } from './keys.js';
 import { isIdFree, Receipts, whileKept } from './receipts.js';
 import { register } from './registry.js';
@@ -117,7 +117,7 @@ async function write(
   keys: QueueKeys,
   jobs: readonly Addition[],
   call: Bounds,
-): Promise<Certain<readonly PartResult[]>> {
+): Promise<Written<readonly PartResult[]>> {
   const named = jobs.filter(({ token }) => token !== undefined);
   const namedParts = (isRepeated: boolean): Transaction[] =>
     named.map(({ id, success, ignoresReceipt }) => {
@@ -127,14 +127,17 @@ async function write(
     });
   const random = jobs.filter(({ token }) => token === undefined);
   const ids = random.filter(({ hasOwnCaller }, at) => at === 0 || hasOwnCaller).map(({ id }) => id);
-  if (ids.length === 0) return await certain(store, call, (bounds, again) => send(store, namedParts(again), bounds));
+  if (ids.length === 0)
+    return await withFallback(BasicStore.backendOf(store), call, (bounds, again) =>
+      send(store, namedParts(again), bounds),
+    );
   const [receipts, names] = [Receipts.of(store, keys.name), ids.map((id) => keys.receipt(id))];
   const compare = [...names, ...ids.map((id) => keys.of('jobs', id))].map((key) => when.absent(key));
-  const withReceipt = (): Promise<Certain<readonly PartResult[]>> => {
+  const withReceipt = (): Promise<Written<readonly PartResult[]>> => {
     const success = [...random.flatMap((job) => job.success), ...receipts.writing(names)];
     const last = { compare, success, failure: [] };
     const limited = whileKept(store);
-    return certain(store, call, (bounds, again) =>
+    return withFallback(BasicStore.backendOf(store), call, (bounds, again) =>
       send(store, [...namedParts(again), last], again ? limited(bounds) : bounds),
     );
   };

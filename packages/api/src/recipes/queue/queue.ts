@@ -10,17 +10,17 @@ import type { Table } from '../../arguments/checks.js';
 import { checks } from '../../arguments/kinds.js';
 import { shown, textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
-import { StoreError } from '../../common/errors.js';
+import { afterWrite, StoreError } from '../../common/errors.js';
+import { withFallback } from '../../common/fallback.js';
 import { Gatherer, mayShare } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
 import { showCallers } from '../../common/stacks.js';
 import type { Operation, TxnResult } from '../../store/backend.js';
-import type { BasicStore } from '../../store/basic-store.js';
+import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
-import { certain } from '../retry.js';
 import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken } from './adding.js';
 import { addInBatches } from './batches.js';
 import { delaying, memoryOf, unranking } from './claims.js';
@@ -259,14 +259,18 @@ export class Queue<Type> {
   async pause(options?: CallOptions): Promise<void> {
     const put = op.put(this.#keys.paused, '');
     const call = checks.optionsOf('pause', options, CALL);
-    const { left } = await certain(this.#store, call, (bounds) => commit(this.#store, [], [put], [], bounds));
+    const { left } = await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
+      commit(this.#store, [], [put], [], bounds),
+    );
     await register(this.#store, this.#keys.name, left());
   }
 
   /** Lets the workers of a paused queue start jobs again. */
   async resume(options?: CallOptions): Promise<void> {
     const call = checks.optionsOf('resume', options, CALL);
-    await certain(this.#store, call, (bounds) => this.#store.kv.delete(this.#keys.paused, bounds));
+    await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
+      this.#store.kv.delete(this.#keys.paused, bounds),
+    );
   }
 
   /** Deletes all jobs and remembered ids, ends a pause, and takes the queue off the list of `store.queues()`. Workers keep running. */
@@ -288,7 +292,7 @@ export class Queue<Type> {
     // The keys of the workers come last among the queue's own.
     await commit(this.#store, [], [...deletions, op.delete({ from: keys.own, to: keys.workers })], [], left());
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
-      if (!(error instanceof StoreError) || error.kind !== 'denied') throw error;
+      if (!(error instanceof StoreError) || error.kind !== 'denied') throw afterWrite('the jobs are deleted', error);
     });
   }
 

@@ -6,12 +6,12 @@ import { checks } from '../../arguments/kinds.js';
 import { textOf } from '../../arguments/values.js';
 import { budget } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
+import { withFallback } from '../../common/fallback.js';
 import { clipped } from '../../common/records.js';
 import { showCallers } from '../../common/stacks.js';
-import type { BasicStore } from '../../store/basic-store.js';
+import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
-import { certain } from '../retry.js';
 import {
   type EndedRun,
   keysOf,
@@ -120,13 +120,17 @@ export class Schedule {
    */
   async pause(options?: CallOptions): Promise<boolean> {
     const call = checks.optionsOf('pause', options, CALL);
-    return (await certain(this.#store, call, (bounds) => this.#put(this.#keys.paused, '', bounds))).result;
+    return (
+      await withFallback(BasicStore.backendOf(this.#store), call, (bounds) => this.#put(this.#keys.paused, '', bounds))
+    ).result;
   }
 
   /** Lets a paused schedule go on with its next planned time. */
   async resume(options?: CallOptions): Promise<void> {
     const call = checks.optionsOf('resume', options, CALL);
-    await certain(this.#store, call, (bounds) => this.#store.kv.delete(this.#keys.paused, bounds));
+    await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
+      this.#store.kv.delete(this.#keys.paused, bounds),
+    );
   }
 
   /** Deletes all that is stored about the schedule, including an interrupted run. Rejects with `conflict` while a process takes part. */
