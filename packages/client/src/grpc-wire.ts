@@ -52,7 +52,7 @@ export class GrpcWire implements Wire {
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
-    onSend?: () => void,
+    onSend?: (isInDoubt: boolean) => void,
   ): Promise<Response> {
     // Only a transaction, or the put that stands for one, can contain messages that the application has built by hand.
     if (method.path === TXN.path || method.path === PUT.path) checkRequest(request, method.request.name);

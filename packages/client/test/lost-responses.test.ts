@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Numbering, systemClock } from '@quorate/api';
+import { withFallback } from '@quorate/api/common/fallback';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { wireOf } from '../src/client.js';
@@ -149,6 +150,30 @@ describe('a write whose response is lost', () => {
     relay.loseNext();
     await assert.rejects(kv.put('app/large', 'small', { previous: true }), UNKNOWN);
     assert.deepEqual([relay.writes, await versionOf('app/large')], [2, 2]);
+  });
+
+  test('tells whether it has created its key, however large the old value, and although the key is gone', async (t) => {
+    const { relay, kv } = await relayed(t, servers, { auth: APP });
+    // The server has a fast path for the first two.
+    for (const options of [{}, { ttlMs: 60_000 }, { keepLease: true }]) {
+      const { revision } = await root.kv.put('app/cart', Buffer.alloc(100_000));
+      relay.loseNext(() => root.kv.delete('app/cart'));
+      const put = await kv.put('app/cart', '[]', options);
+      assert.deepEqual([put.revision, put.created], [revision + 1, false]);
+    }
+    relay.loseNext(() => root.kv.delete('app/cart'));
+    assert.equal((await kv.put('app/cart', '[]')).created, true);
+  });
+
+  test('is not sent as a new write by the fallback for stores without sessions', async (t) => {
+    const { relay, store, kv } = await relayed(t, servers, { auth: APP });
+    await kv.put('app/log', Buffer.alloc(100_000));
+    relay.loseNext();
+    await assert.rejects(
+      withFallback(store, {}, () => kv.append('app/log', 'line')),
+      UNKNOWN,
+    );
+    assert.equal(await versionOf('app/log'), 2);
   });
 
   test('has an unknown outcome if its repetition is denied', async (t) => {

@@ -8,6 +8,7 @@ export { AHEAD_MS_MAX } from './core/maintenance/date-entries.js';
 export { ClientGate, type ClientGateOptions, type Purpose } from './core/requests/client-gate.js';
 export type { LongListener } from './core/requests/requests.js';
 export { MemberBackend } from './embedded/backend.js';
+export { hasCreated, withoutPrevious } from './embedded/created.js';
 export { randomLeaseId, updateOf } from './embedded/put-updates.js';
 export * as requests from './embedded/requests.js';
 export { keyOf, rangeEndOf, safeInteger } from './embedded/requests.js';

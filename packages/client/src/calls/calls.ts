@@ -6,6 +6,7 @@
 
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
+import { numbered } from '@quorate/api/common/fallback';
 import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
 import {
   GRPC_CODES,
@@ -96,12 +97,12 @@ export class Calls {
     return new Backoff(this.settings, this.origins.length);
   }
 
-  /** Makes a unary call. `onSend` is called before each attempt, unless an earlier one may have been applied. */
+  /** Makes a unary call. `onSend` is called before each attempt, and learns whether an earlier one may have been applied. */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
     options: UnaryOptions = NO_OPTIONS,
-    onSend?: () => void,
+    onSend?: (isInDoubt: boolean) => void,
   ): Promise<Response> {
     const frame = encode(method, request);
     const isRepeatable = isRead(method, request);
@@ -125,10 +126,8 @@ export class Calls {
           const connection = this.#ready(options) ?? (await this.#connect(call, options));
           if (!maySend(call, connection)) continue;
           const [ticket, isInDoubt] = [write?.ticket, write?.isInDoubt === true];
-          if (!isInDoubt) {
-            onSend?.();
-            clusterId = this.highWater.mark?.clusterId ?? 0n;
-          }
+          onSend?.(isInDoubt);
+          if (!isInDoubt) clusterId = this.highWater.mark?.clusterId ?? 0n;
           const hasTicket = ticket !== undefined;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence, hasTicket };
           const message = hasTicket ? withTicket(frame, ticket, isInDoubt ? clusterId : 0n) : frame;
@@ -146,6 +145,8 @@ export class Calls {
           await this.#prepareRetry(call, options, error, facts);
         }
       }
+    } catch (error) {
+      throw write?.isRecognised === true ? numbered(error) : error;
     } finally {
       write?.end();
       this.#pending.delete(call);

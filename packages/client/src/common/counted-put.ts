@@ -1,10 +1,10 @@
 /**
  * kv.put() reports whether it created its key, so it sends a transaction: a count of the key, then the put. A Put request that asks for the
- * previous pair tells the same, and costs the server and the client a third less. That request also transfers the previous value, so it is
- * used only for a small value, which usually replaces a small one.
+ * previous pair tells the same, and costs the server and the client a third less. `omit_prev` leaves out the previous value. etcd
+ * transfers that value anyway, so the request is used only for a small value, which usually replaces a small one.
  */
 import type { OperationResult, TxnResult } from '@quorate/api';
-import type { MessageInit, PutRequest, PutResponse, TxnRequest } from '@quorate/proto';
+import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 
 const VALUE_BYTES_MAX = 1024;
 
@@ -20,11 +20,11 @@ export function countedPutOf({
   // etcd 3.4 checks every key of the lease for a Put request, which would make filling one lease take quadratic time.
   if (put.lease !== undefined && put.ignoreLease !== true) return undefined;
   const isPlain = Object.keys(count).length === 2 && put.prevKv !== true && put.change === undefined;
-  return isPlain && (put.value?.length ?? 0) <= VALUE_BYTES_MAX ? { ...put, prevKv: true } : undefined;
+  return isPlain && (put.value?.length ?? 0) <= VALUE_BYTES_MAX ? { ...put, prevKv: true, omitPrev: true } : undefined;
 }
 
 /** Returns the result that the transaction would have had. */
-export function countedPutResultOf({ header, prevKv }: PutResponse): TxnResult {
-  const count: OperationResult = { kind: 'range', keyValues: [], count: prevKv === undefined ? 0 : 1, more: false };
-  return { revision: header?.revision ?? 0, succeeded: true, results: [count, { kind: 'put', previous: undefined }] };
+export function countedPutResultOf(revision: number, created: boolean): TxnResult {
+  const count: OperationResult = { kind: 'range', keyValues: [], count: created ? 0 : 1, more: false };
+  return { revision, succeeded: true, results: [count, { kind: 'put', previous: undefined }] };
 }

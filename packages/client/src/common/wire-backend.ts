@@ -15,7 +15,17 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { type MessageInit, type Method, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
+import { budget } from '@quorate/api/common/bounds';
+import { afterWrite } from '@quorate/api/common/errors';
+import { numbered } from '@quorate/api/common/fallback';
+import {
+  type MessageInit,
+  type Method,
+  type PutRequest,
+  type RangeRequest,
+  SERVICES,
+  type TxnRequest,
+} from '@quorate/proto';
 import { countedPutOf, countedPutResultOf } from './counted-put.js';
 import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
@@ -25,12 +35,12 @@ const LEASE = SERVICES['etcdserverpb.Lease'];
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
   /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
   readonly takesAnyValue?: boolean;
-  /** Makes a unary call. May call `onSend` before each attempt. */
+  /** Makes a unary call. May call `onSend` before each attempt, with whether an earlier one may have been applied. */
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
-    onSend?: () => void,
+    onSend?: (isInDoubt: boolean) => void,
   ): Promise<Response>;
 }
 
@@ -68,8 +78,28 @@ export class WireBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
     const put = this.#wire.takesAnyValue === true ? countedPutOf(request) : undefined;
-    if (put !== undefined) return countedPutResultOf(await this.#wire.call(KV.Put, put, options));
+    if (put !== undefined) return await this.#countedPut(put, options);
     return txnResultOf(await this.#wire.call(KV.Txn, request, options));
+  }
+
+  async #countedPut(put: MessageInit<PutRequest>, options: CallOptions): Promise<TxnResult> {
+    const left = budget(this.clock, options);
+    let isRepeated = false;
+    const { header, prevKv } = await this.#wire.call(KV.Put, put, options, (isInDoubt) => {
+      isRepeated = isInDoubt;
+    });
+    const revision = header?.revision ?? 0;
+    if (!isRepeated || prevKv !== undefined) return countedPutResultOf(revision, prevKv === undefined);
+    // In a rolling upgrade, one member may omit the pair, and a member of 0.7.0 then responds to the repetition as if the key were new.
+    const createdAt = async (at: number): Promise<number> =>
+      (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??
+      Infinity;
+    try {
+      const latest = await createdAt(0);
+      return countedPutResultOf(revision, (latest <= revision ? latest : await createdAt(revision)) === revision);
+    } catch (error) {
+      throw numbered(afterWrite('the put is applied', error));
+    }
   }
 
   async delete(
@@ -98,7 +128,7 @@ export function leaseCallsOf(wire: Pick<Wire, 'call'>): Omit<LeaseCalls, 'keepAl
         LEASE.LeaseGrant,
         { TTL: ttlSeconds, ID: id, useReserve: call.useReserve },
         call,
-        onSend,
+        (isInDoubt) => void (isInDoubt || onSend()),
       );
       return { id: ID, ttlSeconds: TTL };
     },

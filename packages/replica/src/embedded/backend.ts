@@ -20,6 +20,7 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
+import { numbered } from '@quorate/api/common/fallback';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import {
   type Command,
@@ -44,6 +45,7 @@ import { toError } from '../member/interface/member-errors.js';
 import { expected, storeError, toKey } from '../member/key-value.js';
 import { ownStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
+import { hasCreated, withoutPrevious } from './created.js';
 import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
 import { inSlices, longResultOf } from './long-results.js';
@@ -145,7 +147,15 @@ export class MemberBackend implements Backend {
 
   put(key: Bytes, value: Bytes, options: PutOptions): Promise<PutResult> | undefined {
     const put = this.#putOf(key, value, options, true);
-    return put && this.#write(put, options, putResultOf);
+    if (put === undefined) return undefined;
+    return this.#write(withoutPrevious(this.#door, put), options, (response) => this.#putResultOf(put.key, response));
+  }
+
+  #putResultOf(key: string, response: Response): PutResult {
+    const { revision } = expected(accepted(response), 'put');
+    const created = hasCreated(ownStoreOf(this.#door), key, revision);
+    if (!created.ok) throw numbered(toError(created));
+    return { revision, created: created.value };
   }
 
   putIf(key: Bytes, modRevision: number, value: Bytes, options: PutOptions): Promise<TxnResult> | undefined {
@@ -264,7 +274,7 @@ export class MemberBackend implements Backend {
         isAnswered = true;
         try {
           if (result.ok) resolve(convert(result.value));
-          else reject(toError(result));
+          else reject('isNumbered' in result ? numbered(toError(result)) : toError(result));
         } catch (error) {
           reject(error);
         }
@@ -290,11 +300,6 @@ function accepted(response: Response): Response {
   if (response.kind !== 'error') return response;
   const error = storeError(response);
   throw response.code === 'lease-not-found' ? new StoreError('lease-not-found', 'rejected', error.message) : error;
-}
-
-function putResultOf(response: Response): PutResult {
-  const { revision, previous } = expected(accepted(response), 'put');
-  return { revision, created: previous === undefined };
 }
 
 function deleteResultOf(response: Response): DeleteResult {

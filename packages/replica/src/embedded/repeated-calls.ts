@@ -109,7 +109,11 @@ export class RepeatedCalls {
     const bytes = encodeCommand(nodePlatform, command);
     let write: NumberedWrite | undefined;
     let failureAtDeadline: Failure = outcomeUnknown;
-    const attempts = new Attempts(this.#options, call, () => end(() => done(failureAtDeadline)));
+    const attempts = new Attempts(this.#options, call, () => finish(failureAtDeadline));
+    const finish: Done = (result) => {
+      const marked = result.ok || write?.ticket === undefined ? result : { ...result, isNumbered: true };
+      end(() => done(marked));
+    };
     const end = (report: () => void): void => {
       if (attempts.isOver) return;
       attempts.end();
@@ -122,7 +126,7 @@ export class RepeatedCalls {
       if (!result.ok && write?.isInDoubt !== true) failureAtDeadline = result;
       if (verdict === 'resend') send();
       else if (verdict === 'retry') attempts.retry(begin);
-      else end(() => done(verdict === 'unknown' ? unknownAfter(result) : result));
+      else finish(verdict === 'unknown' ? unknownAfter(result) : result);
     };
     const begin = (): void => {
       if (this.#isEarly(door)) this.#catchUp(door, (read) => (read.ok ? send() : answered(read)));

@@ -5,8 +5,11 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Numbering, op } from '@quorate/api';
+import { withFallback } from '@quorate/api/common/fallback';
 import { freePorts, waitUntil } from '@quorate/testkit';
+import { outcomeUnknown } from '../../src/core/common/failure.js';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
+import { type LongWaiter, UserDoor } from '../../src/member/user-door.js';
 
 /** Opens a cluster of two members. `start` opens one of them again. */
 async function pair(t: TestContext, clusterVersionMax: number) {
@@ -66,4 +69,21 @@ test('the writes of a member that has not caught up yet are numbered, and keep t
   const { mock } = t.mock.method(Numbering.prototype, 'begin');
   const [first, second] = await Promise.all([late.kv.put('a', '1'), late.kv.put('a', '2')]);
   assert.deepEqual([mock.callCount(), first.created, second.created], [2, true, false]);
+});
+
+test('after a lost response, a put over a large value succeeds, and a write with a large result is not sent as a new one', async (t) => {
+  const { store } = await pair(t, 7);
+  const { put } = UserDoor.prototype;
+  function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {
+    const lose = (): void => waiter.done(outcomeUnknown);
+    put.call(this, command, { put: lose, done: lose });
+  }
+  const { revision } = await store.kv.put('a', Buffer.alloc(100_000));
+  t.mock.method(UserDoor.prototype, 'put', losing, { times: 1 });
+  await assert.rejects(
+    withFallback(store, {}, () => store.kv.append('a', 'b')),
+    { kind: 'outcome-unknown' },
+  );
+  t.mock.method(UserDoor.prototype, 'put', losing, { times: 1 });
+  assert.deepEqual(await store.kv.put('a', 'small'), { revision: revision + 2, created: false });
 });

@@ -18,8 +18,11 @@ import {
   type TxnResponse,
 } from '@quorate/proto';
 import type { ServedStore } from '@quorate/replica';
+import { nodePlatform } from '@quorate/replica/machine';
+import { hasCreated, ownStoreOf, withoutPrevious } from '@quorate/replica/serving';
 import {
   type Command,
+  encodeCommand,
   type Operation,
   type RangeOperation,
   type Response,
@@ -27,7 +30,7 @@ import {
   unreadRange,
 } from '@quorate/store';
 import { isLookup } from '@quorate/store/read/range';
-import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
+import { etcdFailure, memberFailure, storeFailure, writeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
   type CallContext,
@@ -56,12 +59,15 @@ import {
 import { executeWrite, ticketFailure } from '../common/writes.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
-import { PlainPut, plainPutCommand } from './plain-put.js';
+import { omittingPut, PlainPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
 import { scannedKeys } from './txn-work.js';
 
 /** Most compared keys of a read-only transaction that never waits for its turn. */
 const CHEAP_KEYS_MAX = 100;
+
+const NO_BYTES = new Uint8Array(0);
+const EMPTY_PAIR = { key: NO_BYTES, value: NO_BYTES, createRevision: 0, modRevision: 0, version: 0, lease: 0n };
 
 /** The kinds of response that the store returns for a write. */
 type Changed = Extract<Response, { readonly kind: 'put' | 'delete' | 'txn' }>;
@@ -169,15 +175,36 @@ export class KvService {
 
   #put(request: PutRequest, call: CallContext, reply: Reply<PutResponse>): void {
     const operation = putOperation(request);
-    this.#execute(operation, 'put', call, reply, putMessage);
+    if (!request.omitPrev || !request.prevKv || request.change !== 'SET') {
+      this.#execute(operation, 'put', call, reply, putMessage);
+      return;
+    }
+    const { door } = this.#owner;
+    this.#execute<Extract<Changed, { kind: 'put' }>, PutResponse>(
+      withoutPrevious(door, operation),
+      'put',
+      call,
+      reply,
+      ({ revision }, header) => {
+        const created = hasCreated(ownStoreOf(door), operation.key, revision);
+        if (!created.ok) throw new Refused(writeFailure(created));
+        return { header, prevKv: created.value ? undefined : EMPTY_PAIR, value: NO_BYTES };
+      },
+    );
   }
 
   #putDirectly(request: Uint8Array, call: DirectCall): boolean {
     if (request.length > this.#owner.settings.requestBytesMax) return false;
-    const command = plainPutCommand(request, call.ticket);
+    const { ticket } = call;
+    const omitting = omittingPut(request);
+    const operation = omitting && withoutPrevious(this.#owner.door, omitting);
+    const command =
+      operation === undefined
+        ? plainPutCommand(request, ticket)
+        : encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
     if (command === undefined || ticketFailure(this.#owner, call.ticket) !== undefined) return false;
     call.subject = command;
-    this.#owner.door.put(command, new PlainPut(call, this.#owner));
+    this.#owner.door.put(command, new PlainPut(call, this.#owner, omitting?.key));
     return true;
   }
 
@@ -297,7 +324,11 @@ export class KvService {
     if (call.requestBytes > this.#owner.settings.requestBytesMax) throw new Refused(etcdFailure('RequestTooLarge'));
     const applied = (response: Response): void => {
       if (response.kind !== kind) return;
-      reply.ok(translate(response as Answer, this.#owner.headers.now((response as Answer).revision)));
+      try {
+        reply.ok(translate(response as Answer, this.#owner.headers.now((response as Answer).revision)));
+      } catch (error) {
+        refused(error, reply);
+      }
     };
     executeWrite(this.#owner, operation, call, reply, applied, (answer) => {
       const header = this.#owner.headers.now((answer.response as Answer).revision);

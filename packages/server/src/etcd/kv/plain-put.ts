@@ -1,6 +1,6 @@
 /**
- * Fast path for the most common put request: a key and a value, and at most what Quorate's client adds, which is `prev_kv`, `ttl_ms` and a
- * ticket. Converts the encoded request directly to a log command, without creating a message object.
+ * Fast path for the most common put request: a key and a value, and at most what Quorate's client adds, which is `prev_kv`, `ttl_ms`,
+ * `omit_prev` and a ticket. Converts the encoded request directly to a log command, without creating a message object.
  *
  * Requests fall back to the ordinary path if they have a lease, another flag, an empty key, unknown or reordered fields, non-minimal varints
  * or malformed bytes. Tests compare both paths.
@@ -10,7 +10,7 @@ import { readVarint, varintBytes } from '@quorate/common/integers';
 import type { Ticket } from '@quorate/proto/tickets';
 import type { PutWaiter } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/machine';
-import { type Result, updateOf } from '@quorate/replica/serving';
+import { hasCreated, ownStoreOf, type Result, updateOf } from '@quorate/replica/serving';
 import { encodeCommand, NO_LEASE, PLAIN_PUT_HEAD, type PutOperation, type Response } from '@quorate/store';
 import { writeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
@@ -21,6 +21,7 @@ import { refusedWrite } from '../common/writes.js';
 const KEY_TAG = 0x0a;
 const VALUE_TAG = 0x12;
 const PREV_KV: readonly number[] = [0x20, 1];
+const OMIT_PREV: readonly number[] = [0xd8, 0x3e, 1];
 /** The fields before a time to live: `lease` 1, `prev_kv`, `ignore_lease`, and the tag of `ttl_ms`. */
 const BEFORE_TTL: readonly number[] = [0x18, 1, ...PREV_KV, 0x30, 1, 0xd0, 0x3e];
 /**
@@ -29,10 +30,26 @@ const BEFORE_TTL: readonly number[] = [0x18, 1, ...PREV_KV, 0x30, 1, 0xd0, 0x3e]
  */
 const MORE_BYTES = 2;
 
+/** The response's field `prev_kv`, with an empty pair. */
+const EMPTY_PREV_KV = Uint8Array.of(0x12, 0);
 const NO_VALUE = new Uint8Array(0);
 
 /** Converts an encoded PutRequest to a log command. Returns undefined if the request needs the ordinary path. */
 export function plainPutCommand(request: Uint8Array, ticket?: Ticket): Uint8Array | undefined {
+  const read = readPut(request, ticket === undefined);
+  if (read === undefined || read instanceof Uint8Array) return read;
+  return encodeCommand(nodePlatform, { operation: read, limits: undefined, ticket });
+}
+
+/** Returns the operation of an encoded PutRequest that has `prev_kv` and ends with `omit_prev`. */
+export function omittingPut(request: Uint8Array): PutOperation | undefined {
+  const end = request.length - OMIT_PREV.length;
+  const read = isAt(request, end, OMIT_PREV) ? readPut(request.subarray(0, end), false) : undefined;
+  return read instanceof Uint8Array || read?.returnPrevious !== true ? undefined : read;
+}
+
+/** Returns the request's operation. If `mayBeBare`, a request with only a key and a value becomes a log command at once. */
+function readPut(request: Uint8Array, mayBeBare: boolean): PutOperation | Uint8Array | undefined {
   if (request[0] !== KEY_TAG) return undefined;
   const keyBytes = readVarint(request, 1, request.length);
   // Leave empty keys to the ordinary path, which rejects them.
@@ -42,11 +59,11 @@ export function plainPutCommand(request: Uint8Array, ticket?: Ticket): Uint8Arra
   const valueBytes = readVarint(request, keyEnd + 1, request.length);
   if (valueBytes < 0) return undefined;
   const valueEnd = keyEnd + 1 + varintBytes(valueBytes) + valueBytes;
-  if (valueEnd === request.length && ticket === undefined) return bareCommand(request, keyEnd);
+  if (valueEnd === request.length && mayBeBare) return bareCommand(request, keyEnd);
   const ttlMs = ttlIn(request, valueEnd);
   if (ttlMs === undefined) return undefined;
   const made = ttlMs === 0 ? undefined : updateOf({ ttlMs, value: NO_VALUE });
-  const operation: PutOperation = {
+  return {
     kind: 'put',
     key: nodePlatform.latin1(request, keyEnd - keyBytes, keyEnd),
     value: request.subarray(valueEnd - valueBytes, valueEnd),
@@ -56,7 +73,6 @@ export function plainPutCommand(request: Uint8Array, ticket?: Ticket): Uint8Arra
     ignoreLease: false,
     update: made?.update,
   };
-  return encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
 }
 
 /** Returns the time to live in the fields after the value, or 0 if there is none. Returns undefined for any other fields. */
@@ -94,14 +110,26 @@ function bareCommand(request: Uint8Array, keyEnd: number): Uint8Array {
 export class PlainPut implements PutWaiter {
   readonly #call: DirectCall;
   readonly #owner: EtcdOwner;
+  readonly #omittedKey: string | undefined;
 
-  constructor(call: DirectCall, owner: EtcdOwner) {
+  /** `omittedKey` is the key of a put with `omit_prev`. */
+  constructor(call: DirectCall, owner: EtcdOwner, omittedKey?: string) {
+    this.#omittedKey = omittedKey;
     this.#call = call;
     this.#owner = owner;
   }
 
   put(revision: number): void {
-    this.#call.okEncoded(this.#owner.headers.answer(revision));
+    if (this.#omittedKey === undefined) this.#call.okEncoded(this.#owner.headers.answer(revision));
+    else this.#putOmitting(this.#omittedKey, revision);
+  }
+
+  #putOmitting(key: string, revision: number): void {
+    const { door, headers } = this.#owner;
+    const created = hasCreated(ownStoreOf(door), key, revision);
+    if (!created.ok) this.#call.fail(writeFailure(created));
+    else if (created.value) this.#call.okEncoded(headers.answer(revision));
+    else this.#call.okEncoded(Buffer.concat([headers.answer(revision), EMPTY_PREV_KV]));
   }
 
   done(result: Result<Response>): void {
