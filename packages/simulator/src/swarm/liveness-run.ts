@@ -140,12 +140,16 @@ class LivenessRun {
     world.isStorm = false;
   }
 
-  /** The leader takes these calls when it wakes, before it learns of its successor. */
+  /**
+   * The leader takes these writes when it wakes, before it learns of its successor. After a quiet second it first proposes a date, so the
+   * successor's first entry overwrites none of the writes.
+   */
   #freezeLeader(): void {
+    this.#until(1_000 / this.#electionMs, () => false);
     const { leader } = this.#world;
     if (leader === undefined) return;
     leader.pause();
-    for (let left = BURST_MAX; left > 0; left -= 1) this.#call(leader, this.#random.pick(KINDS));
+    for (let left = BURST_MAX; left > 0; left -= 1) this.#call(leader, 'write');
     this.#until(this.#random.between(1, 4), () => false);
   }
 
