@@ -117,7 +117,7 @@ export class Calls {
     }
     const write = !isRepeatable && TICKET_PATHS.has(method.path) ? this.numbering.begin() : undefined;
     const facts = this.#factsOf(options, isRepeatable, write);
-    const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length) : undefined;
+    const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length, options) : undefined;
     /** The cluster that may have applied the write. After a restore, the same endpoints lead to another. */
     let clusterId = 0n;
     try {
@@ -203,9 +203,9 @@ export class Calls {
     if (connection !== undefined) void this.#endpoints.avoid(connection);
   }
 
-  /** Asks whether the cluster recognises a repeated write. Concurrent callers share one request. */
-  learnFeatures(): Promise<void> {
-    this.#learning ??= this.call(STATUS, { tickets: true })
+  /** Asks whether the cluster recognises a repeated write. Concurrent callers share one request. `metadata` may hold a login. */
+  learnFeatures(metadata?: CallOptions['metadata']): Promise<void> {
+    this.#learning ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
       .then(({ tickets }) => (tickets ? this.numbering.accepted() : this.numbering.unsupported()))
       .finally(() => {
         this.#learning = undefined;
@@ -241,7 +241,7 @@ export class Calls {
     return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
   }
 
-  #onSilenceOf(facts: CallFacts, requestBytes: number): OnSilence {
+  #onSilenceOf(facts: CallFacts, requestBytes: number, { metadata }: CallOptions): OnSilence {
     let hasMoved = false;
     const move = (attempt: GrpcCall): void => {
       // Over a very slow link, each attempt at a large request would look silent, and none would arrive.
@@ -254,7 +254,7 @@ export class Calls {
       move(attempt);
       if (attempt.isOver || facts.write?.ticket === undefined || facts.write.isRecognised) return;
       // A client's first write has yet to show whether it may be repeated, so the member that responds is asked.
-      this.learnFeatures().then(
+      this.learnFeatures(metadata).then(
         () => move(attempt),
         () => undefined,
       );
