@@ -1,7 +1,6 @@
 /** The messages of etcd's watch service, as the Node.js and browser clients both use them. */
 import type { KeyRange, WatchEvent, WatchSettings } from '@quorate/api';
 import {
-  ETCD_ERRORS,
   GRPC_CODES,
   type MessageInit,
   type WatchCreateRequest,
