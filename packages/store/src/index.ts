@@ -9,6 +9,7 @@ export {
   commandIn,
   decodeCommand,
   encodeCommand,
+  hasTicket,
   withAuthor,
   withTicket,
 } from './codec/command.js';

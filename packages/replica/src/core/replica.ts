@@ -556,7 +556,7 @@ export class Replica implements NetworkInput {
     if (leader === NO_MEMBER) return;
     this.counters.leaderChanges += 1;
     this.#leaderless.ended();
-    this.#requests.leaderChanged(leader, this.#nowTick + this.#options.electionTicks, this.#isUnreachable);
+    this.#requests.leaderChanged(leader, this.#nowTick, this.#options, this.#isUnreachable);
     this.#reads.reissue(this.#nowTick + 1);
     this.#router.submitWaiting();
   }

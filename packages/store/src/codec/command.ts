@@ -142,6 +142,10 @@ export function withTicket(platform: Platform, command: Uint8Array, ticket: Tick
   return numbered;
 }
 
+export function hasTicket(command: Uint8Array): boolean {
+  return ((command[1] ?? 0) & TICKET) !== 0;
+}
+
 /** Returns the length that an encoded command would have without its ticket. */
 export function bytesWithoutTicket(platform: Platform, data: Uint8Array): number {
   const ticket = commandIn(platform, data)?.ticket;

@@ -16,7 +16,7 @@
 
 import { assertionFailed } from '@quorate/common/assert';
 import type { MemberId } from '@quorate/raft';
-import type { LongAnswer, Response } from '@quorate/store';
+import { hasTicket, type LongAnswer, type Response } from '@quorate/store';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';
@@ -424,11 +424,21 @@ export class Requests {
     if (forwarded !== undefined) forwarded.giveUpTick = Number.POSITIVE_INFINITY;
   }
 
-  /** Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. */
-  leaderChanged(leader: MemberId, graceUntilTick: number, isUnreachable: (id: MemberId) => boolean): void {
+  /**
+   * Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. A write with a
+   * ticket waits least, because its caller repeats it.
+   */
+  leaderChanged(
+    leader: MemberId,
+    nowTick: number,
+    { heartbeatTicks, electionTicks }: { readonly heartbeatTicks: number; readonly electionTicks: number },
+    isUnreachable: (id: MemberId) => boolean,
+  ): void {
     this.#forwarded.forEach((forwarded) => {
       if (forwarded.to === leader) return;
-      const latestTick = isUnreachable(forwarded.to) ? 0 : graceUntilTick;
+      const { request } = forwarded;
+      const graceTicks = request.kind === 'command' && hasTicket(request.data) ? heartbeatTicks : electionTicks;
+      const latestTick = isUnreachable(forwarded.to) ? 0 : nowTick + graceTicks;
       forwarded.deadlineTick = Math.min(forwarded.deadlineTick, latestTick);
     });
   }

@@ -1,6 +1,8 @@
 /** Tests the states of a request, and the outcome of a request that ends in each state. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { withTicket } from '@quorate/store';
+import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { outcomeUnknown } from '../../../src/core/common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../../../src/core/common/limits.js';
 import {
@@ -201,7 +203,17 @@ describe('Requests', () => {
     const requests = new Requests();
     requests.forward(command(ends, 'a'), 2, 1, FAR);
     requests.forward(command(ends, 'b'), 3, 1, FAR);
-    requests.leaderChanged(3, 10, () => false);
+    const data = withTicket(nodePlatform, new Uint8Array(2), {
+      session: 1,
+      sinceMs: 1,
+      number: 0,
+      lowest: 0,
+      nonce: 0,
+    });
+    requests.forward(Object.assign(command(ends, 'numbered'), { data }), 2, 1, FAR);
+    requests.leaderChanged(3, 0, { heartbeatTicks: 2, electionTicks: 10 }, () => false);
+    requests.expire(2);
+    assert.deepEqual(ends.splice(0), ['numbered outcome-unknown/unknown']);
     requests.expire(10);
     assert.deepEqual(ends, ['a outcome-unknown/unknown']);
   });
