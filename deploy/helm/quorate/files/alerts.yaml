@@ -177,3 +177,11 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has a damaged file that it could not replace"
           description: The member's log names the file. See docs/operating/emergencies/member-differs.md.
+      - alert: QuorateBudgetFull
+        expr: rate(quorate_budget_refusals_total{job="quorate"}[5m]) + rate(quorate_budget_evictions_total{job="quorate"}[5m]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.instance }} keeps turning callers away for lack of {{ $labels.resource }}"
+          description: The member's log names the limit, and `quorate top` the busiest callers. See "The budget" in docs/reference/limits.md.

@@ -1,9 +1,5 @@
 /** Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor. */
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
-import { memoryThere } from '@quorate/replica/starting';
-
-/** Maximum number of callers whose handlers are cached. The budget does not count them, so a small heap has one for each MiB. */
-const CALLERS_MAX = Math.min(1_000, memoryThere().heapBytes / 2 ** 20);
 
 interface Entry<Handlers> {
   readonly caller: Caller;
@@ -12,14 +8,21 @@ interface Entry<Handlers> {
 
 export class ByCaller<Handlers> {
   readonly anonymous: Handlers;
-  readonly #make: (caller: Caller) => Handlers;
-  readonly #entries = new Map<string, Entry<Handlers>>();
+  readonly #door: ServedDoor;
+  readonly #make: (door: UserDoor) => Handlers;
+  /** The doors that calls may still use. The budget charges a caller once, so no caller may get a second set while its first is in use. */
+  readonly #doors = new Map<string, WeakRef<UserDoor>>();
+  readonly #entries = new WeakMap<UserDoor, Entry<Handlers>>();
+  readonly #collected = new FinalizationRegistry<string>((name) => {
+    if (this.#doors.get(name)?.deref() === undefined) this.#doors.delete(name);
+  });
   /** The result of the last lookup: consecutive calls usually come from the same caller. */
   #last: Entry<Handlers> | undefined;
 
   constructor(door: ServedDoor, make: (door: UserDoor) => Handlers) {
     this.anonymous = make(new UserDoor(door, undefined));
-    this.#make = (caller) => make(new UserDoor(door, caller));
+    this.#door = door;
+    this.#make = make;
   }
 
   of(caller: Caller | undefined): Handlers {
@@ -30,14 +33,14 @@ export class ByCaller<Handlers> {
 
   #entryOf(caller: Caller): Entry<Handlers> {
     const name = `${caller.revision} ${caller.passwordRevision} ${caller.tokenKey === undefined} ${caller.user}`;
-    const known = this.#entries.get(name);
+    const used = this.#doors.get(name)?.deref();
+    const known = used && this.#entries.get(used);
     if (known !== undefined && isSame(known.caller, caller)) return known;
-    if (this.#entries.size >= CALLERS_MAX) {
-      const [oldest = name] = this.#entries.keys();
-      this.#entries.delete(oldest);
-    }
-    const entry = { caller, handlers: this.#make(caller) };
-    this.#entries.set(name, entry);
+    const door = new UserDoor(this.#door, caller);
+    const entry = { caller, handlers: this.#make(door) };
+    this.#doors.set(name, new WeakRef(door));
+    this.#entries.set(door, entry);
+    this.#collected.register(door, name);
     return entry;
   }
 }

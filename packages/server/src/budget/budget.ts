@@ -24,6 +24,8 @@ export interface BudgetOptions {
   readonly bytesMax?: number | undefined;
   /** Limit for unread responses. Default: half of `bytesMax`. */
   readonly unreadBytesMax?: number | undefined;
+  /** Called with the reason for a refusal or eviction, at most once in REPORT_MS for each limit. */
+  readonly onFull?: ((reason: string) => void) | undefined;
 }
 
 const KIB = 1024;
@@ -43,7 +45,7 @@ export const COSTS: Readonly<Record<Thing, number>> = {
   renewal: 2 * KIB,
   /** The most that an idle connection keeps on the heap, including its tables of headers and its last credentials. */
   connection: 32 * KIB,
-  /** The services of a user, which each of its calls may keep after they have left the cache (auth/by-caller.ts). */
+  /** The services of a user, which all its calls share (auth/by-caller.ts). */
   caller: 8 * KIB,
 };
 
@@ -54,6 +56,9 @@ const PROBE_BYTES_MAX = 4 * MIB;
 const STRANGER_BYTES_MIN = 5 * MIB;
 const STRANGERS_SHARE = 1 / 8;
 const SWEEP_MS = 500;
+const REPORT_MS = 60_000;
+/** Connections may be charged this multiple of `bytesMax`, because an ordinary one takes a quarter of its charge. */
+const CONNECTIONS_FACTOR = 2;
 
 const MEMBERS: Who = { name: 'members', isStranger: false };
 
@@ -74,6 +79,8 @@ export class Budget implements Ledgers {
   readonly #probes: Pool;
   readonly #lobby: Lobby = new Map();
   readonly #options: BudgetOptions;
+  /** Time of the last report of each reason. */
+  readonly #reportedMs = new Map<string, number>();
   #isSweepDue = false;
 
   constructor(options: BudgetOptions) {
@@ -81,28 +88,38 @@ export class Budget implements Ledgers {
     this.#options = options;
     this.memory = new Pool(bytesMax, {
       headroom: 1 / 4,
+      userCost: COSTS.caller,
       strangersMax: (limit) => Math.max(strangersOf(limit), Math.min(STRANGER_BYTES_MIN, limit / 2)),
       refusal: (limit, isForStrangers) =>
-        `too many requests and watches: this member's heap allows ${limit} bytes${whose(isForStrangers)}`,
+        this.#reported(
+          `too many requests and watches: this member's heap allows ${limit} bytes${whose(isForStrangers)}`,
+        ),
     });
     this.requests = new Pool(requestsMax, {
       headroom: 0,
       strangersMax: strangersOf,
       refusal: (limit, isForStrangers) =>
-        `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${whose(isForStrangers)}`,
+        this.#reported(
+          `too many requests under way: QUORATE_HTTP_REQUESTS_MAX allows ${limit}${whose(isForStrangers)}`,
+        ),
     });
-    this.connections = new Pool(Math.min(connectionsMax, Math.floor(bytesMax / COSTS.connection)), {
-      headroom: 0,
-      strangersMax: strangersOf,
-      refusal: (limit) =>
-        `too many connections: ${limit < connectionsMax ? "this member's heap" : 'QUORATE_HTTP_CONNECTIONS_MAX'} allows ${limit}`,
-    });
+    this.connections = new Pool(
+      Math.min(connectionsMax, Math.floor((CONNECTIONS_FACTOR * bytesMax) / COSTS.connection)),
+      {
+        headroom: 0,
+        strangersMax: strangersOf,
+        refusal: (limit) =>
+          this.#reported(
+            `too many connections: ${limit < connectionsMax ? "this member's heap" : 'QUORATE_HTTP_CONNECTIONS_MAX'} allows ${limit}`,
+          ),
+      },
+    );
     this.#probes = new Pool(PROBE_BYTES_MAX, {
       headroom: 0,
       strangersMax: (limit) => limit,
       refusal: (limit) => `too many probes: this member allows ${limit} bytes for them`,
     });
-    this.unread = new Unread(options.unreadBytesMax ?? Math.floor(bytesMax / 2));
+    this.unread = new Unread(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) => this.#reported(reason));
   }
 
   /** Decides whose share a request spends. A name counts only once it is proven, so nobody can spend the share of another. */
@@ -134,9 +151,18 @@ export class Budget implements Ledgers {
     setTimeout(() => this.#sweep(), SWEEP_MS).unref();
   }
 
+  #reported(reason: string): string {
+    const nowMs = performance.now();
+    if (nowMs - (this.#reportedMs.get(reason) ?? -Infinity) >= REPORT_MS) {
+      this.#reportedMs.set(reason, nowMs);
+      this.#options.onFull?.(reason);
+    }
+    return reason;
+  }
+
   #whoIs(sender: Sender): Who {
     const user = this.#options.userOf?.(sender);
-    if (typeof user === 'string') return { name: `user ${user}`, isStranger: false };
+    if (typeof user === 'string') return { name: `user ${user}`, isStranger: false, isUser: true };
     return { name: `${user === null ? 'stranger' : 'address'} ${sender.host}`, isStranger: user === null };
   }
 

@@ -1,6 +1,8 @@
 /**
  * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it takes
  * room back from callers that hold more than the one who asks, or else refuses (docs/internals/decisions/0038).
+ *
+ * The watches of a caller have an account of their own, because they last while its requests pass. They give way only to other watches.
  */
 
 /** A caller, as far as it is proven. */
@@ -8,6 +10,7 @@ export interface Who {
   readonly name: string;
   /** Whether the caller lacks a login that the cluster demands. */
   readonly isStranger: boolean;
+  readonly isUser?: boolean;
 }
 
 /**
@@ -29,6 +32,8 @@ export interface Holder {
 export interface PoolRules {
   /** Fraction of the limit that small callers may add to it, so that a large caller seldom loses anything. Watches get only half of it. */
   readonly headroom: number;
+  /** Amount that a user's account takes while it holds anything. */
+  readonly userCost?: number;
   strangersMax(limit: number): number;
   /** Names a limit for the client. */
   refusal(limit: number, isForStrangers: boolean): string;
@@ -46,14 +51,15 @@ class Link {
 
 class Account {
   readonly who: Who;
+  readonly isForWatches: boolean;
   readonly waiting: Link = new Link();
   readonly standing: Link = new Link();
   used = 0;
-  usedByWatches = 0;
   holds = 0;
 
-  constructor(who: Who) {
+  constructor(who: Who, isForWatches: boolean) {
     this.who = who;
+    this.isForWatches = isForWatches;
   }
 }
 
@@ -65,8 +71,6 @@ export class Hold extends Link {
   state: State = 'working';
   /** Time at which the hold last became `waiting`. */
   sinceMs = 0;
-  /** Whether the hold is for a watch, or for a stream that has asked for one. */
-  isForWatch = false;
 
   constructor(holder: Holder, account: Account) {
     super();
@@ -101,6 +105,7 @@ export class Pool {
   readonly #accounts = new Map<string, Account>();
   #accountsMax = ACCOUNTS_KEPT;
   #usedByStrangers = 0;
+  #usedByWatches = 0;
 
   constructor(limit: number, rules: PoolRules) {
     this.limit = limit;
@@ -109,7 +114,7 @@ export class Pool {
 
   /** Returns an empty hold. */
   open(who: Who, holder: Holder): Hold {
-    const account = this.#accountOf(who);
+    const account = this.#accountOf(who, false);
     account.holds += 1;
     return new Hold(holder, account);
   }
@@ -122,21 +127,21 @@ export class Pool {
     hold.enter('working');
   }
 
-  /** Books the hold to another caller. */
-  move(hold: Hold, who: Who): void {
+  /** Books the hold to another account. */
+  move(hold: Hold, who: Who, isForWatches = false): void {
     const { amount, account } = hold;
-    if (account === undefined || account.who.name === who.name) return;
+    if (account === undefined || (account.who.name === who.name && account.isForWatches === isForWatches)) return;
     this.#add(hold, -amount);
     account.holds -= 1;
-    hold.account = this.#accountOf(who);
+    hold.account = this.#accountOf(who, isForWatches);
     hold.account.holds += 1;
     this.#add(hold, amount);
     hold.enter(hold.state);
   }
 
+  /** A stranger's hold stays where it is, because it must give way to a login. */
   markForWatch(hold: Hold): void {
-    if (!hold.isForWatch && hold.account !== undefined) hold.account.usedByWatches += hold.amount;
-    hold.isForWatch = true;
+    if (hold.account?.who.isStranger === false) this.move(hold, hold.account.who, true);
   }
 
   /** Adds to the hold if that much is free, whoever asks. */
@@ -200,18 +205,20 @@ export class Pool {
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
       let victim = firstOf(rivals, (rival) => stalledOf(rival, stalledMs, hold));
-      const headroom = (this.limit * this.#rules.headroom) / (hold.isForWatch ? 2 : 1);
-      // Watches never end by themselves, so they must not keep out the other requests of their own caller.
-      const { used, usedByWatches } = account;
-      const isCrowdedOut = !hold.isForWatch && usedByWatches > 0 && used - usedByWatches + more <= headroom;
-      if (victim === undefined && !isCapped && this.used + more <= this.limit + headroom) {
-        if (isCrowdedOut || hold.holder.isShared || (rivals[0]?.used ?? 0) >= 2 * (account.used + more)) return true;
-      }
-      victim ??= firstOf(rivals, (rival) => evictableOf(rival, hold));
+      const isSmall =
+        Math.max(rivals[0]?.used ?? 0, account.isForWatches || isCapped ? 0 : this.#usedByWatches) >=
+        2 * (account.used + more);
+      const mayExceed = (isSmall || hold.holder.isShared) && this.#fitsHeadroom(account, more);
+      if (victim === undefined && !isCapped && mayExceed) return true;
+      // A pool that is mostly full of requests will have room again, so no watch need end.
+      const mayEndWatch = account.isForWatches && 2 * this.#usedByWatches > this.limit;
+      victim ??= firstOf(rivals, (rival) =>
+        rival.isForWatches && !mayEndWatch ? undefined : evictableOf(rival, hold),
+      );
       // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
-      if (isCrowdedOut) victim ??= newestWatchOf(account);
-      if (victim === undefined) return isCapped && this.#fitsBesideStrangers(account, more, rivals);
+      // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address.
+      if (victim === undefined) return mayExceed;
       if (this.recheck(victim)) continue;
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
@@ -221,13 +228,8 @@ export class Pool {
     return true;
   }
 
-  /** Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address. */
-  #fitsBesideStrangers(account: Account, more: number, rivals: readonly Account[]): boolean {
-    return (rivals[0]?.used ?? 0) >= 2 * (account.used + more) && this.#fitsHeadroom(account, more);
-  }
-
-  #fitsHeadroom({ who }: Account, more: number): boolean {
-    const factor = 1 + this.#rules.headroom;
+  #fitsHeadroom({ who, isForWatches }: Account, more: number): boolean {
+    const factor = 1 + this.#rules.headroom / (isForWatches ? 2 : 1);
     const isCapped = who.isStranger && this.#usedByStrangers + more > factor * this.#rules.strangersMax(this.limit);
     return !isCapped && this.used + more <= factor * this.limit;
   }
@@ -248,22 +250,25 @@ export class Pool {
     const { account } = hold;
     if (account === undefined) return;
     hold.amount += more;
+    const userCost = account.who.isUser === true ? (this.#rules.userCost ?? 0) : 0;
+    const total = more + userCost * (Math.sign(account.used + more) - Math.sign(account.used));
     account.used += more;
-    if (hold.isForWatch) account.usedByWatches += more;
-    this.used += more;
+    this.used += total;
+    if (account.isForWatches) this.#usedByWatches += total;
     if (account.who.isStranger) this.#usedByStrangers += more;
   }
 
-  #accountOf(who: Who): Account {
-    const known = this.#accounts.get(who.name);
+  #accountOf(who: Who, isForWatches: boolean): Account {
+    const key = isForWatches ? `watches of ${who.name}` : who.name;
+    const known = this.#accounts.get(key);
     if (known !== undefined) return known;
     // Empty accounts are dropped in batches, so that a lone request does not create and drop one.
     if (this.#accounts.size >= this.#accountsMax) {
       for (const [name, { holds }] of this.#accounts) if (holds === 0) this.#accounts.delete(name);
       this.#accountsMax = 2 * this.#accounts.size + ACCOUNTS_KEPT;
     }
-    const account = new Account(who);
-    this.#accounts.set(who.name, account);
+    const account = new Account(who, isForWatches);
+    this.#accounts.set(key, account);
     return account;
   }
 }
@@ -279,11 +284,6 @@ function firstOf(accounts: readonly Account[], find: (account: Account) => Hold 
 function stalledOf({ waiting }: Account, stalledMs: number, asking: Hold): Hold | undefined {
   const oldest = waiting.newer === asking ? asking.newer : waiting.newer;
   return oldest instanceof Hold && oldest.sinceMs <= stalledMs ? oldest : undefined;
-}
-
-function newestWatchOf({ standing }: Account): Hold | undefined {
-  for (let hold = standing.older; hold instanceof Hold; hold = hold.older) if (hold.isForWatch) return hold;
-  return undefined;
 }
 
 function evictableOf({ waiting, standing, who }: Account, asking: Hold): Hold | undefined {

@@ -50,9 +50,11 @@ export class Unread {
   evictions = 0;
   /** The callers that have unread responses, or wait. */
   readonly #accounts = new Map<string, Account>();
+  readonly #onDrop: ((reason: string) => void) | undefined;
   #isDue = false;
 
-  constructor(limit: number) {
+  constructor(limit: number, onDrop?: (reason: string) => void) {
+    this.#onDrop = onDrop;
     this.limit = limit;
   }
 
@@ -131,7 +133,9 @@ export class Unread {
 
   #drop(reader: Reader): void {
     this.evictions += 1;
-    reader.drop(`too many unread responses: this member's heap allows ${this.limit} bytes for all callers`);
+    const reason = `too many unread responses: this member's heap allows ${this.limit} bytes for all callers`;
+    this.#onDrop?.(reason);
+    reader.drop(reason);
   }
 
   #serveSoon(): void {

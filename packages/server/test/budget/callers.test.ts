@@ -284,9 +284,7 @@ test('the ids of compacted watches are charged, and released when there is no ro
   for (let count = 0; count < 300; count += 1) await retry();
   assert.equal(memory.used - before, 300 * 64);
   memory.limit = 16 * KIB;
-  assert.equal((await call(server, KV.Range, { key: bytes('a') })).count, 1);
-  assert.ok(memory.used < before);
-  stream.stream.cancel();
+  stream.create({ key: bytes('a') });
   await until(() => memory.used === 0);
 });
 
@@ -348,7 +346,7 @@ test('the watches of a caller leave room for its other requests', async (t) => {
     const other = new Watching(server);
     others.push(other);
     other.create({ key: bytes('a') });
-    await other.next();
+    await until(() => other.isEnded);
   }
   await call(server, KV.Put, { key: bytes('b'), value: Buffer.alloc(100 * KIB) });
   assert.equal(stream.received.length, 1100);

@@ -1,10 +1,13 @@
 /** Tests the rules by which callers share a pool. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { bytesOfHeap } from '../../src/budget/budget.js';
+import { Budget, bytesOfHeap } from '../../src/budget/budget.js';
+import { Claim } from '../../src/budget/claim.js';
 import { type Hold, Pool, STALLED_MS, type State, type Who } from '../../src/budget/pool.js';
 
-const whoIs = (name: string): Who => ({ name, isStranger: name.startsWith('?') });
+/** Suffix of a name that asks for a watch. */
+const WATCH = ' watches';
+const whoIs = (name: string): Who => ({ name: name.replace(WATCH, ''), isStranger: name.startsWith('?') });
 
 const refusal = (limit: number): string => `allows ${limit}`;
 
@@ -23,6 +26,7 @@ function scene(headroom = 0) {
       pool.release(hold);
     };
     const hold: Hold = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
+    if (name.endsWith(WATCH)) pool.markForWatch(hold);
     const reason = pool.resize(hold, amount);
     if (reason === undefined) hold.enter(state);
     else pool.release(hold);
@@ -76,6 +80,40 @@ test('a stranger whose password has been verified is moved instead of evicted', 
   name = 'anna';
   take('?a', 20);
   assert.deepEqual([evicted, stream.account?.who.name], [[], 'anna']);
+});
+
+test('a few watches outlast bursts, whoever asks for room meanwhile', () => {
+  for (const first of ['anna', 'carl']) {
+    const { evicted, fill, take } = scene(1 / 4);
+    take('anna watches', 5);
+    fill(first, 'working');
+    fill('bert', 'working');
+    take('dora', 10, 'working');
+    for (const name of ['anna', 'emil', 'emil watches']) assert.equal(take(name, 1), 'allows 100');
+    assert.deepEqual(evicted, []);
+  }
+});
+
+test('watches that fill the pool give way only to other watches, and leave room for requests', () => {
+  const { evicted, fill } = scene(1 / 4);
+  fill('anna watches');
+  assert.equal(fill('bert watches').length, 5);
+  evicted.length = 0;
+  assert.equal(fill('anna', 'working').length, 2);
+  assert.deepEqual([fill('carl', 'working'), evicted], [[], []]);
+});
+
+test('a full budget is reported once for many refusals', () => {
+  const reasons: string[] = [];
+  const budget = new Budget({
+    requestsMax: 1,
+    connectionsMax: 1,
+    receiveTimeoutMs: 1,
+    bytesMax: 10,
+    onFull: (reason) => reasons.push(reason),
+  });
+  const refusals = [11, 12].map((bytes) => Claim.open(budget.termsOf({ host: 'a' }), bytes, { evict: assert.fail }));
+  assert.deepEqual(reasons, refusals.slice(1));
 });
 
 test('the total follows the heap', () => {

@@ -2,7 +2,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Client, type ClientOptions } from '@quorate/client';
+import { SERVICES } from '@quorate/proto';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { type RunningEtcd, runEtcd, until } from '@quorate/testkit/servers/server';
+import { bytesOfHeap } from '../../src/budget/budget.js';
 
 function clientOf(t: TestContext, servers: readonly RunningEtcd[], options: Partial<ClientOptions> = {}): Client {
   const client = new Client({ endpoints: servers.map(({ address }) => address), backoffMs: 1, ...options });
@@ -40,6 +43,40 @@ test('a client leaves a member that has no connection to spare', async (t) => {
   full.budget.connections.limit = 0;
   await clientOf(t, [full, free]).kv.put('a', '1');
   assert.equal((await free.member.kv.get('a'))?.version, 1);
+});
+
+test('a stream that loses its only watch ends as unavailable, which any client resumes after', async (t) => {
+  const server = await runEtcd(t, { budget: { bytesMax: 100_000 } });
+  const { reader, writer } = await guard(server);
+  const watch = async (token: string, keyBytes: number) => {
+    const stream = await clientOf(t, [server]).stream(SERVICES['etcdserverpb.Watch'].Watch, { metadata: { token } });
+    await stream.send({ createRequest: { key: Buffer.from('shared'.padEnd(keyBytes, 'k')) } });
+    await stream.next();
+    return stream;
+  };
+  const large = await watch(reader, 25_000);
+  await assert.rejects(watch(reader, 20_000), { grpcName: 'UNAVAILABLE', refusal: 'NoRoom' });
+  await watch(writer, 16_000);
+  await assert.rejects(large.next(), { grpcName: 'UNAVAILABLE', refusal: 'NoRoom' });
+});
+
+test('a heap of 256 MiB has room for 3,000 connections, and for 10,000 watches of a user', async (t) => {
+  // V8 adds its young generation to the heap's limit.
+  const bytesMax = bytesOfHeap((256 + 48) * 2 ** 20);
+  const server = await runEtcd(t, { budget: { bytesMax, connectionsMax: 10_000 } });
+  await guard(server);
+  const { memory, connections } = server.budget;
+  const client = clientOf(t, [server], { auth: { user: 'reader', password: PASSWORD } });
+  const watch = (): Promise<unknown> =>
+    client
+      .watch({ key: 'shared'.padEnd(50, 'k') })
+      .batches()
+      .next();
+  await watch();
+  const first = memory.used;
+  await watch();
+  assert.ok(first + 10_000 * (memory.used - first) <= memory.limit, `${memory.used - first} bytes for a watch`);
+  assert.ok(connections.limit >= 3_000);
 });
 
 test('the JSON gateway sends the code at each stage of a request', async (t) => {

@@ -150,6 +150,10 @@ const HTTP2_CASES: Readonly<Record<string, (at: number, token: string) => Buffer
         times(100, () => message(0x0a, 3, 0x0a, 1, 0x78)),
       ),
     ),
+  'streams of one watch each': (_, token) =>
+    times(50, (at) =>
+      join(head(at, WATCH, field('token', token)), frame(DATA, 0, 2 * at + 1, message(0x0a, 3, 0x0a, 1, at))),
+    ),
   'short blocks of many fields': () => times(8, (at) => range(at, Buffer.alloc(450 + at, 0x90))),
   'a full table, a full cache and two tokens': () =>
     join(

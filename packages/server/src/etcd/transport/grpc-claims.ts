@@ -37,7 +37,7 @@ export class GrpcClaims implements Accountant {
       return Claim.open(this.#budget.probeTerms(this.#host), cost + headBytes, claimant);
     }
     const authorization = head.metadata.get('token') ?? head.metadata.get('authorization');
-    const bytes = cost + headBytes + ((authorization ?? this.#certificateName) === undefined ? 0 : COSTS.caller);
+    const bytes = cost + headBytes;
     if (authorization !== this.#authorization || nowMs >= this.#knownUntilMs) {
       const terms = this.#budget.termsOf({ host: this.#host, authorization, certificateName: this.#certificateName });
       const refusal = this.#seat?.use(terms);

@@ -111,7 +111,9 @@ export class WatchStream implements WatchOwner {
     // The watches of one range share a group, which keeps the strings of the first even after that watch has gone.
     const id = refusal ?? this.#admit(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
     if (typeof id === 'string') {
-      this.#send({ watchId: NO_WATCH, created: true, canceled: true, cancelReason: id });
+      const response = { watchId: NO_WATCH, created: true, canceled: true, cancelReason: id };
+      if (refusal === undefined) this.#reportNoRoom(id, response);
+      else this.#send(response);
       return;
     }
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
@@ -153,7 +155,7 @@ export class WatchStream implements WatchOwner {
   /** Claims the memory of a new watch. Returns its id, or the reason why there is no room. */
   #admit(wantedId: number, keyBytes: number): number | string {
     let id = wantedId;
-    const claim = this.#call?.claim?.part(COSTS.watch + keyBytes, { evict: (reason) => this.#cancel(id, reason) });
+    const claim = this.#call?.claim?.part(COSTS.watch + keyBytes, { evict: (reason) => this.#evict(id, reason) });
     if (typeof claim === 'string') return claim;
     if (id === 0) id = this.#freeId();
     if (claim !== undefined) this.#claims.set(id, claim);
@@ -177,14 +179,26 @@ export class WatchStream implements WatchOwner {
     return this.#watches.has(id) || this.#ended.has(id);
   }
 
-  /** `cancelReason` is empty if the client has asked for the cancellation. */
-  #cancel(id: number, cancelReason = ''): void {
+  #evict(id: number, reason: string): void {
+    this.#watches.get(id)?.close();
+    this.#forget(id);
+    this.#reportNoRoom(reason, { watchId: id });
+  }
+
+  /** Most clients give a cancelled watch up, but open a stream again after UNAVAILABLE. So the stream ends, unless it has other watches. */
+  #reportNoRoom(message: string, response: Partial<WatchResponse>): void {
+    const refusal = 'NoRoom';
+    if (this.#claims.size === 0) this.fail({ code: GRPC_CODES.UNAVAILABLE, refusal, message });
+    else this.#send({ ...response, canceled: true, cancelReason: message, refusal });
+  }
+
+  #cancel(id: number): void {
     const watch = this.#watches.get(id);
     if (watch === undefined && !this.#ended.delete(id)) return;
     if (watch === undefined) this.#chargeEnded();
     watch?.close();
     this.#forget(id);
-    this.#send({ watchId: id, canceled: true, cancelReason });
+    this.#send({ watchId: id, canceled: true });
   }
 
   /**

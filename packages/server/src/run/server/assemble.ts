@@ -64,7 +64,7 @@ export function assemble(
   const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
   const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
     metrics.requests.observe(method, path, status, seconds);
-  const budget = budgetOf(config, users);
+  const budget = budgetOf(config, users, log);
   metrics.addBudget(budget);
   const etcd = new EtcdEndpoint({
     settings,
@@ -103,8 +103,20 @@ export function assemble(
   return { api, http, etcd, page, metrics, changing, addresses, onFault };
 }
 
-function budgetOf({ requestsMax, connectionsMax, requestTimeoutMs }: Config, { callers }: ServerUsers): Budget {
-  return new Budget({ requestsMax, connectionsMax, receiveTimeoutMs: requestTimeoutMs, userOf: provenUsers(callers) });
+function budgetOf(
+  { requestsMax, connectionsMax, requestTimeoutMs }: Config,
+  { callers }: ServerUsers,
+  log: ServerModules['log'],
+): Budget {
+  const onFull = (reason: string): void =>
+    log.warn({ reason }, 'the budget for callers is full: raise the limit, or find the caller with `quorate top`');
+  return new Budget({
+    requestsMax,
+    connectionsMax,
+    receiveTimeoutMs: requestTimeoutMs,
+    userOf: provenUsers(callers),
+    onFull,
+  });
 }
 
 function httpSettings(config: Config): HttpServerOptions {
