@@ -6,15 +6,22 @@ import { Silence, TICK_MS } from '../src/transport/silence.js';
 class Scene {
   nowMs = 0;
   pings = 0;
+  probes = 0;
   uploadBytes = 0;
   readonly reports: number[] = [];
   readonly silence: Silence = new Silence({
     isWaiting: () => true,
     uploadBytes: () => this.uploadBytes,
     ping: () => (this.pings += 1),
+    probe: () => (this.probes += 1),
     silent: (silentMs) => this.reports.push(silentMs),
     nowMs: () => this.nowMs,
   });
+
+  constructor(handshakeMs = 0) {
+    this.pass(handshakeMs);
+    this.silence.opened();
+  }
 
   pass(durationMs: number, afterTick = (): void => {}): void {
     for (let leftMs = durationMs; leftMs > 0; leftMs -= TICK_MS) {
@@ -38,7 +45,6 @@ class Scene {
   /** Sends a request, and returns the time after which a member that sends nothing is silent. */
   untilSilent(): number {
     const beginMs = this.nowMs;
-    this.silence.asked();
     while (!this.silence.isSilent && this.nowMs - beginMs < 60_000) this.pass(TICK_MS);
     return this.nowMs - beginMs;
   }
@@ -53,15 +59,19 @@ test('a silence is reported after 350 ms and then every second, until a byte arr
   assert.equal(scene.silence.isSilent, false);
 });
 
-test('a slow request causes one ping, and any number of requests without a response cause two', () => {
+test('a member that answers pings during a slow request is still watched', () => {
   const scene = new Scene();
-  scene.silence.asked();
-  scene.pass(10_000, scene.answerPing);
-  assert.equal(scene.pings, 1);
-  scene.pass(10_000, () => {
-    scene.answerPing();
-    scene.silence.asked();
-  });
+  for (const probes of [1, 2, 3]) {
+    while (scene.probes < probes && scene.nowMs < 60_000) scene.pass(TICK_MS, scene.answerPing);
+    scene.respond();
+  }
+  scene.pass(150, scene.answerPing);
+  assert.deepEqual([scene.probes, scene.untilSilent()], [3, 1_300]);
+});
+
+test('a member that sends no response gets two pings', () => {
+  const scene = new Scene();
+  scene.pass(20_000, scene.answerPing);
   assert.deepEqual([scene.pings, scene.reports], [2, []]);
   scene.respond();
   assert.equal(scene.untilSilent(), 400);
@@ -69,7 +79,6 @@ test('a slow request causes one ping, and any number of requests without a respo
 
 test('a pause of the own process counts as one tick', () => {
   const scene = new Scene();
-  scene.silence.asked();
   scene.pass(100);
   scene.nowMs += 60_000;
   scene.pass(TICK_MS);
@@ -86,9 +95,7 @@ test('a ping may wait behind a download or an upload', () => {
 });
 
 test('a distant member gets more time, and a slow one does for a minute', () => {
-  const distant = new Scene();
-  distant.pass(600);
-  distant.silence.opened();
+  const distant = new Scene(600);
   assert.equal(distant.untilSilent(), 950);
 
   const slow = new Scene();

@@ -55,6 +55,8 @@ export interface ConnectionOwner {
   readonly settings: Settings;
   readonly security: Security;
   readonly leaseClock: LeaseClock;
+  /** Sends a small request, which sets the connection's `memberId`. Resolves with whether the member takes requests. */
+  probe(connection: Connection): Promise<boolean>;
   /** Number of calls after which a new connection takes over. Tests lower it. */
   readonly connectionCallsMax?: number;
 }
@@ -236,9 +238,7 @@ export class Connection implements Carrier {
 
   countWaiting(change: 1 | -1): void {
     this.#waitingCount += change;
-    if (change < 0) return;
-    this.#silence.asked();
-    this.#startTicks();
+    if (change > 0) this.#startTicks();
   }
 
   credit(call: GrpcCall, bytes: number): void {
@@ -287,6 +287,7 @@ export class Connection implements Carrier {
         this.#control.ping(new Uint8Array(PING_BYTES), false);
         this.#startTicks();
       },
+      probe: () => void this.#owner.probe(this),
       silent: (silentMs) => this.#onSilence?.(silentMs),
       nowMs: () => performance.now(),
     });

@@ -11,16 +11,11 @@ import { Connection, type ConnectionOwner } from './connection.js';
 const REDIAL_MS = 125;
 const REDIAL_MS_MAX = 2_000;
 
-export interface EndpointOwner extends ConnectionOwner {
-  /** Sends a first request, which sets the connection's `memberId`. Resolves with whether the member takes requests. */
-  probe(connection: Connection): Promise<boolean>;
-}
-
 type OnSilence = (silentMs: number) => void;
 
 export class Endpoint {
   readonly origin: string;
-  readonly #owner: EndpointOwner;
+  readonly #owner: ConnectionOwner;
   readonly #onSilence: OnSilence | undefined;
   /** The connection for new requests. */
   #current: Connection | undefined;
@@ -35,7 +30,7 @@ export class Endpoint {
   #isClosed = false;
 
   /** Without `onSilence`, the connections do not look for silence. */
-  constructor(origin: string, owner: EndpointOwner, onSilence?: OnSilence) {
+  constructor(origin: string, owner: ConnectionOwner, onSilence?: OnSilence) {
     this.origin = origin;
     this.#owner = owner;
     this.#onSilence = onSilence;

@@ -1,15 +1,15 @@
 /** Endpoint failover. All calls use the same endpoint until it fails or is silent. Concurrent calls share one search for a reachable endpoint. */
 import { messageOf } from '@quorate/api/common/errors';
 import { socketPathOf } from '../arguments/endpoints.js';
-import type { Connection } from './connection.js';
-import { Endpoint, type EndpointOwner } from './endpoint.js';
+import type { Connection, ConnectionOwner } from './connection.js';
+import { Endpoint } from './endpoint.js';
 import { afterListening } from './patience.js';
 
 /** Time after which a search tries the next endpoint too. A frozen machine accepts a connection, and never responds. */
 const HEAD_START_MS = 500;
 
 export class Endpoints {
-  readonly #owner: EndpointOwner;
+  readonly #owner: ConnectionOwner;
   readonly #listed: readonly Endpoint[];
   /** Endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
   readonly #others = new Map<string, Endpoint>();
@@ -18,7 +18,7 @@ export class Endpoints {
   #current: Endpoint;
   #search: Promise<Connection> | undefined;
 
-  constructor(origins: readonly string[], owner: EndpointOwner) {
+  constructor(origins: readonly string[], owner: ConnectionOwner) {
     this.#owner = owner;
     this.#canMove = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
     this.#listed = origins.map((origin) => {

@@ -7,6 +7,8 @@
 export const TICK_MS = 50;
 /** Time without a byte after which a waiting request causes a ping. */
 const QUIET_MS = 100;
+/** Time without a byte after which a request that still waits causes another ping. */
+const RECHECK_MS = 1_000;
 /** Shortest wait for the response to a ping. */
 const PATIENCE_MS = 250;
 /** Longest round trip that lengthens that wait. A ping that sat out a drop-out of the network must not cost a later call its deadline. */
@@ -20,8 +22,6 @@ const UPLOAD_BYTES_PER_MS = 64;
 const UPLOAD_BYTES_MAX = 256 * 1024;
 /** Size from which a request on a still slower link can look like a silence. */
 export const LARGE_REQUEST_BYTES: number = PATIENCE_MS * UPLOAD_BYTES_PER_MS;
-/** Early pings that the client risks. gRPC's servers allow two, and the second is kept for a ping that crosses a response. */
-const STRIKES_MAX = 1;
 
 export interface SilenceOwner {
   /** Returns whether a request waits for its response. */
@@ -29,6 +29,8 @@ export interface SilenceOwner {
   /** Returns the size of the largest request that may still be on its way. */
   uploadBytes(): number;
   ping(): void;
+  /** Sends a small request, whose response lets the client ping again. */
+  probe(): void;
   /** Called when the member has become silent, and again every second. */
   silent(silentMs: number): void;
   nowMs(): number;
@@ -39,6 +41,7 @@ export class Silence {
   /** Whether a ping waits for its response. */
   isPinged = false;
   readonly #owner: SilenceOwner;
+  #isOpen = false;
   #roundTripMs = 0;
   /** The longest recent wait for a ping, and the time until which it counts. */
   #slowMs = 0;
@@ -47,10 +50,8 @@ export class Silence {
   #quietMs = 0;
   #isHeard = false;
   #reportAtMs = 0;
-  /** Whether a request or a response has travelled since the last ping. A request that is merely slow causes only one ping. */
-  #hasNews = false;
-  /** The worst count that the server's limit on pings may have reached. */
-  #strikes = 0;
+  /** Whether an early ping has been sent since the last response. gRPC's servers allow two, and one is kept for a ping that crosses a response. */
+  #hasStrike = false;
   #isNextPingFree = true;
 
   constructor(owner: SilenceOwner) {
@@ -59,13 +60,9 @@ export class Silence {
 
   /** Ends the handshake, which has taken at least two round trips. The ticks so far have measured it. */
   opened(): void {
+    this.#isOpen = true;
     this.#roundTripMs = this.#quietMs / 2;
     this.#quietMs = 0;
-  }
-
-  /** Notes that a request has been written. */
-  asked(): void {
-    this.#hasNews = true;
   }
 
   /** Notes that bytes have arrived. Call it after their frames have been handled. */
@@ -78,8 +75,7 @@ export class Silence {
 
   /** Notes headers or data of a response, which clear the server's strikes. A ping under way may have used up the free one. */
   responded(): void {
-    this.#hasNews = true;
-    this.#strikes = 0;
+    this.#hasStrike = false;
     this.#isNextPingFree = !this.isPinged;
   }
 
@@ -93,7 +89,6 @@ export class Silence {
     if (this.isPinged) return;
     this.isPinged = true;
     this.#isNextPingFree = false;
-    this.#hasNews = false;
     this.#isHeard = false;
     this.#quietMs = 0;
     this.#reportAtMs = 0;
@@ -110,9 +105,12 @@ export class Silence {
     if (this.#isHeard) this.#isHeard = false;
     else this.#quietMs += TICK_MS;
     if (this.isPinged) this.#judge();
-    else if (this.#quietMs >= QUIET_MS && this.#hasNews && (this.#isNextPingFree || this.#strikes < STRIKES_MAX)) {
-      if (!this.#isNextPingFree) this.#strikes += 1;
+    else if (this.#isOpen && this.#quietMs >= QUIET_MS && this.#isNextPingFree) this.ping();
+    else if (this.#isOpen && this.#quietMs >= RECHECK_MS && !this.#hasStrike) {
+      // A failing machine is often slow first: it answers the free ping, and freezes before it responds.
+      this.#hasStrike = true;
       this.ping();
+      this.#owner.probe();
     }
     return true;
   }
