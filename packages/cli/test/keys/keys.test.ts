@@ -4,6 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, request as httpRequest } from 'node:http';
+import { createServer as createHttp2Server } from 'node:http2';
 import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
@@ -216,10 +217,19 @@ testModes('each endpoint has its own time limit', async (t, mode) => {
   assert.deepEqual([put.code, get.code], [5, 3], put.err + get.err);
 });
 
-test('a member that has too many requests is skipped', async (t) => {
-  const busy = await runPlainEtcd(t, { door: failing({ ...NO_LEADER, code: 'busy' }) });
-  const { address } = await runPlainEtcd(t);
-  assert.equal((await plainQuorate(['put', 'a', 'b', '-e', busy.address, '-e', address])).out, 'created\n');
+test('a member at its rate limit is skipped', async (t) => {
+  const refusal = {
+    'content-type': 'application/grpc',
+    'grpc-status': 8,
+    'grpc-message': 'etcdserver: too many requests',
+  };
+  const server = createHttp2Server().on('stream', (stream) =>
+    stream.on('error', () => {}).respond(refusal, { endStream: true }),
+  );
+  await once(server.listen(0, 'localhost'), 'listening');
+  t.after(() => server.close());
+  const [limited, { address }] = [`localhost:${(server.address() as AddressInfo).port}`, await runPlainEtcd(t)];
+  assert.equal((await plainQuorate(['put', 'a', 'b', '-e', limited, '-e', address])).out, 'created\n');
 });
 
 testModes('commands pass a frozen endpoint, and send no write to it', async (t, { quorate, runEtcd }) => {
