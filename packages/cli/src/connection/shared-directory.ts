@@ -24,8 +24,9 @@ function socketAt(given: string): string {
   const shown = printable(given);
   let socket = given;
   try {
-    if (statSync(given).isDirectory()) socket += HOST_SOCKET;
-    if (statSync(socket).isSocket()) return socket;
+    // After a stat of a socket without `bigint`, Node.js stops resolving symbolic links in import(), and may load a module twice.
+    if (statSync(given, { bigint: true }).isDirectory()) socket += HOST_SOCKET;
+    if (statSync(socket, { bigint: true }).isSocket()) return socket;
   } catch (cause) {
     const { code, message } = cause as NodeJS.ErrnoException;
     if (code === 'EACCES') {

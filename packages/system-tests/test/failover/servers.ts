@@ -12,8 +12,9 @@ import { type Front, isHealthy, startBalancer, startChangingName, startHaproxy }
 import { FAULTY_NETWORK, order, orderNetwork, type Scene, type Stage } from './scene.js';
 
 const APP = { user: 'app', password: 'the password of app' };
-const CONNECTIONS_MAX = 16;
 
+/** The limit is small, because the time to fill it counts against the program's locks. Each command needs a connection of its own. */
+const connectionsMaxOf = ({ cell }: Scene): number => (cell.way === 'command-line' ? 10 : 4);
 const urlOf = ({ isSecure }: Scene, address: string): string => `${isSecure ? 'https' : 'http'}://${address}`;
 const ready = (member: ProcessMember): Promise<unknown> =>
   waitUntil(() => isHealthy(member), `${member.name} is ready`);
@@ -57,7 +58,7 @@ async function startMembers(scene: Scene): Promise<readonly ProcessMember[]> {
       QUORATE_ROOT_CERTIFICATE: 'true',
       QUORATE_TLS_PLAIN: 'probes',
     }),
-    ...(cell.failure === 'out-of-room' && { QUORATE_HTTP_CONNECTIONS_MAX: String(CONNECTIONS_MAX) }),
+    ...(cell.failure === 'out-of-room' && { QUORATE_HTTP_CONNECTIONS_MAX: String(connectionsMaxOf(scene)) }),
   };
   const command = (): string[] => shortLivedCommand().toSpliced(1, 0, FAULTY_NETWORK);
   const { members } = await ProcessCluster.create({ size: 3, command, env, folder });
@@ -93,8 +94,8 @@ async function addUser(scene: Scene, { address }: ProcessMember): Promise<void> 
 async function fill(scene: Scene, member: ProcessMember, program: ProcessMember): Promise<void> {
   program.pause();
   await orderNetwork(member, { drop: member.address });
-  const filling = Array.from({ length: CONNECTIONS_MAX }, async () => {
-    const client = new Client(optionsOf(scene, [member.address], 'app'));
+  const filling = Array.from({ length: connectionsMaxOf(scene) }, async () => {
+    const client = new Client({ ...optionsOf(scene, [member.address], 'app'), backoffMaxMs: 50 });
     scene.cleanups.push(() => client.close());
     await waitUntil(() => client.watch({ key: 'app/none' }).batches().next(), 'another client has a place');
   });

@@ -64,7 +64,7 @@ describe('the last of three members', () => {
 
   it('is saved from, and the backup is restored as a new cluster', async () => {
     await survivor.waitLog(/no leader: .*docs\/operating\/emergencies\/lost-majority\.md/);
-    const put = await quorate(['put', 'c', 'x', '-e', survivor.address]);
+    const put = await quorate(['put', 'c', 'x', '--timeout', '3s', '-e', survivor.address]);
     assert.equal(put.code, 4, put.err);
     assert.match(
       put.err,
