@@ -105,6 +105,17 @@ export class Reading {
     this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
   }
 
+  /** Yields the ordinary entries after `moment`, up to the first mark with a higher revision. Overlapping files may repeat an entry. */
+  async *entriesAtRevision(moment: Moment): AsyncGenerator<Batch['entries'][number]> {
+    for (const file of this.#plan.files.filter(({ through }) => through > moment.index)) {
+      const { entries, marks } = await this.#archive.readLog(file, this.#signal);
+      const next = marks.find(({ revision }) => revision > moment.revision);
+      const last = Math.min(file.through, next?.index ?? file.through);
+      yield* entries.filter(({ index, type }) => type === 'normal' && index > moment.index && index <= last);
+      if (next !== undefined) return;
+    }
+  }
+
   /** The last index that the planned files lead to. */
   get lastIndex(): number {
     return this.#plan.files.reduce((covered, { through }) => Math.max(covered, through), this.full.index);

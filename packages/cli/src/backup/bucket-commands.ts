@@ -90,6 +90,7 @@ function timelineText(timeline: Described, withFulls: boolean): string {
     ['cluster', clusterId === undefined ? 'unknown' : memberIdText(clusterId)],
     ['earliest', momentText(timeline.earliest)],
     ['latest', momentText(timeline.latest)],
+    ['index', String(timeline.latest?.index ?? 'none')],
     ['size', amountOf(timeline.bytes, 'bytes')],
     ['fulls', String(fulls.length)],
     ['verified', verifiedMs === undefined ? 'never' : momentOf(verifiedMs, 'seconds')],

@@ -53,6 +53,7 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         timeline,
         writers,
         full,
+        restoresUsers: true,
         progress: (done, total) => progress.set(done, total),
       });
       if (target.kind === 'time') requireSoundDates(catalog, read);

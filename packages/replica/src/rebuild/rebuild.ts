@@ -30,6 +30,7 @@ import type { StateMachine } from '../core/state/state-machine.js';
 import type { BackupStatus } from '../member/interface/backup.js';
 import { replayedDoubts } from './blame.js';
 import { entriesUntil } from './dates.js';
+import { userChangesLeftOut } from './left-out.js';
 import { loadFull, requireKnown } from './read-full.js';
 import { REVISION_GAP } from './revision-gap.js';
 
@@ -47,6 +48,8 @@ export interface RebuildOptions extends ReadOptions {
   readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
   /** Receives the result of each check that the replayed entries record. */
   readonly checked?: ((check: CheckRecord) => void) | undefined;
+  /** Whether the caller restores the users too, and must be warned if a revision leaves changes of them out. */
+  readonly restoresUsers?: boolean;
   /** The status of the running cluster that writes `timeline`, if the result must be a past state of that very cluster. */
   readonly uploaded?: Pick<BackupStatus, 'uploadedIndex' | 'pendingMs'> | undefined;
 }
@@ -103,6 +106,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   const warnings = [
     ...reading.warnings,
     ...doubts,
+    ...(options.restoresUsers === true && target.kind === 'revision' ? await userChangesLeftOut(reading, moment) : []),
     ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
   ];
   const current = currentTimeline(catalog);

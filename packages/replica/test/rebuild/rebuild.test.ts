@@ -51,6 +51,19 @@ describe('rebuild', () => {
     assert.equal((await rebuild(history.archive, { kind: 'time', timeMs: START_MS + 9_000 })).isPastEnd, true);
   });
 
+  it('warns of the changes of users that a revision leaves out', async () => {
+    const history = await History.begin();
+    await history.log({ kind: 'auth', change: 'add-user', user: 'leaver', passwordHash: '' }, put('a', '1'));
+    await history.log(put('a', '2'));
+    const file = await history.log({ kind: 'auth', change: 'delete-user', user: 'leaver' });
+    const warningsAt = async (revision: number): Promise<string> =>
+      (await rebuild(history.archive, at(revision), { restoresUsers: true })).warnings.join();
+    assert.equal(await warningsAt(2), '');
+    assert.match(await warningsAt(3), /^revision 3 leaves out .*: delete-user "leaver"\./);
+    damage(history, file);
+    assert.match(await warningsAt(3), /a file that cannot be read/);
+  });
+
   it('expires a lease only where the log does, however old the backup is', async () => {
     const history = await History.begin();
     await history.log(grant(1n), put('held', 'x', 1n));

@@ -133,7 +133,7 @@ async function everythingLost(cluster: ExampleCluster, page: Page): Promise<void
   await cluster.lose(...NAMES);
   const step = (at: number): string => page.commands('Restore an earlier moment', at);
   assert.match(await cluster.run(step(2).replace('11:19', moment)), new RegExp(`^revision +${revision},`, 'm'));
-  await cluster.run(step(3).replace('--revision 2', `--revision ${revision}`));
+  await cluster.run(step(3).replace('11:19', moment));
   await cluster.run(step(4));
   await check('earlier');
 }
