@@ -91,7 +91,8 @@ function readVariables(
     if (!variable.startsWith('ETCD_') || value === undefined || value === '') continue;
     const flag = byVariable.get(variable);
     if (flag === undefined || flag.name === 'version') {
-      if (!OTHER_VARIABLES.has(variable)) warnings.push(`unrecognized environment variable ${variable}`);
+      const advice = variable.startsWith('ETCD_ROOT_PASSWORD') ? `: ${ENABLES_NOTHING}` : '';
+      if (!OTHER_VARIABLES.has(variable)) warnings.push(`unrecognized environment variable ${variable}${advice}`);
       continue;
     }
     if (values.has(flag.name)) {
@@ -129,3 +130,8 @@ function suggestion(name: string): string {
   const near = nearest(name, [...flagsByName.keys()]);
   return near === undefined ? '' : `; did you mean --${near}?`;
 }
+
+/** The start script of Bitnami's image reads ETCD_ROOT_PASSWORD, so an operator who replaces that image expects a protected store. */
+const ENABLES_NOTHING =
+  'authentication is off, and every client has every permission, until you run `etcdctl user add root`, ' +
+  '`etcdctl user grant-role root root` and `etcdctl auth enable`';

@@ -87,6 +87,9 @@ describe('arguments', () => {
       'ETCD_NAME is shadowed by the flag --name',
       'unrecognized environment variable ETCD_NONSENSE',
     ]);
+    const bitnami = readArguments([], { ETCD_ROOT_PASSWORD: 'a secret' });
+    assert.ok(bitnami.kind === 'values');
+    assert.match(bitnami.warnings.join(), /ETCD_ROOT_PASSWORD: authentication is off.*auth enable/);
     assert.match(
       wrong('', { ETCD_ELECTION_TIMEOUT: 'long' }),
       /ETCD_ELECTION_TIMEOUT has an invalid value; allowed: a whole/,
