@@ -25,6 +25,7 @@ import {
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
+import { looksUnexpanded, PLACEHOLDER, REFERENCE } from './unexpanded.js';
 import {
   assignedIn,
   gluedSecretIn,
@@ -33,6 +34,7 @@ import {
   lettersOf,
   misspeltAs,
   PROTECTING,
+  protectionMeantBy,
   VARIABLES,
   variablesOf,
 } from './variables.js';
@@ -80,14 +82,14 @@ interface Found {
   readonly origin: string;
   /** Line number, if the value comes from a file. */
   readonly line?: number;
+  /** Whether the value is the content of a secret's own file. */
+  readonly isWholeFile?: boolean;
 }
 
 /** Minimum number of heartbeat intervals per election timeout, so that a few late or lost heartbeats do not cause an election. */
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
-/** A reference that a shell, Compose or Kubernetes should have replaced. As a password, it is known to everybody who has the template. */
-const REFERENCE = /^["']?\$(?:\{[A-Za-z_]\w*(?::?[-?].*)?\}|\([A-Za-z_]\w*\)|[A-Z_]{6,})["']?$/;
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
@@ -96,14 +98,15 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const file = readFiles(sources, { errors, warnings });
   const isFileWhole = errors.length === 0;
   reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
-  reportLost(sources.env, file, { errors, warnings });
+  reportLost(sources, file, { errors, warnings });
   const values: Partial<Record<SettingKey, unknown>> = {};
   const entries: ConfigEntry[] = [];
+  const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, { errors, warnings });
-    if (setting.secret && found?.readings.some((text) => REFERENCE.test(text)) === true)
-      errors.push(`${setting.name} (${placeOf(found)}): ${UNREPLACED}`);
+    if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
+      unexpanded.push(setting.name);
     const used = found && usedReading(key, found, values, sources);
     const isForPeople = key === 'logFormat' && found === undefined && sources.isTerminal === true;
     const unset = isForPeople ? 'text' : setting.default;
@@ -123,7 +126,24 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
   if (errors.length > 0) return { ok: false, errors, warnings };
-  return { ok: true, config: derived as Config, entries, warnings };
+  return {
+    ok: true,
+    config: { ...(derived as Config), ...(unexpanded.length > 0 && { unexpanded }) },
+    entries,
+    warnings,
+  };
+}
+
+/** Reports a secret that looks like a placeholder, and returns whether no new secret may be made of it. */
+function isUnexpanded(name: string, found: Found, { errors, warnings }: Problems): boolean {
+  const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
+  if (!matches(REFERENCE) && !matches(PLACEHOLDER)) return false;
+  const place = `${name} (${placeOf(found)})`;
+  if (found.isWholeFile === true)
+    warnings.push(`${place}: the file holds what looks like a placeholder, and that text is the secret`);
+  else if (matches(REFERENCE)) errors.push(`${place}: ${UNREPLACED}`);
+  else warnings.push(`${place}: ${looksUnexpanded(name)}. If that text is in use, change the secret`);
+  return found.isWholeFile !== true;
 }
 
 /** Parses only the settings in `keys`, for a command that reads a member's settings but runs no member. None of them is required. */
@@ -263,18 +283,21 @@ function isMisspelt(name: string): string {
 }
 
 /** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
-function reportLost(env: ConfigSources['env'], file: Files, { errors, warnings }: Problems): void {
+function reportLost({ env, flags }: ConfigSources, file: Files, { errors, warnings }: Problems): void {
+  const flagged = new Set(settingKeys.filter((key) => flags[key] !== undefined).map((key) => settings[key].name));
   const isSet = (name: string): boolean =>
-    env[name] !== undefined || file.values.has(name) || file.overriding?.values.has(name) === true;
+    flagged.has(name) || env[name] !== undefined || file.values.has(name) || file.overriding?.values.has(name) === true;
   const unset = PROTECTING.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
+  const meantBy = (variable: string, value: string): string | undefined =>
+    misspeltAs(variable, unset) ?? (isTyped(variable) ? protectionMeantBy(variable, value, isSet) : undefined);
   for (const [variable, value = ''] of Object.entries(env)) {
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined)
       errors.push(
         `environment: ${meant} is not set, but a variable whose name differs in case or punctuation is: correct that name`,
       );
-    const misspelt = value === '' || meant !== undefined ? undefined : misspeltAs(variable, unset);
-    if (misspelt !== undefined) errors.push(`environment: ${isMisspelt(misspelt)}`);
+    const misspelt = value === '' || meant !== undefined ? undefined : meantBy(variable, value);
+    if (misspelt !== undefined) errors.push(`environment: ${isMisspelt(misspelt)} ${/^\w*/.exec(variable)?.[0]}`);
     // The variable may hold the text on purpose, as a package manager's list of scripts does.
     const held = VARIABLES.includes(variable) ? undefined : assignedIn(value, unset);
     if (held !== undefined) warnings.push(`environment: ${held}= is part of another variable's value, and is not set`);
@@ -282,7 +305,7 @@ function reportLost(env: ConfigSources['env'], file: Files, { errors, warnings }
   for (const { path, values } of file.overriding === undefined ? [file] : [file, file.overriding]) {
     for (const [variable, { line, readings }] of values) {
       const misspelt =
-        readings[0] === '' || variable !== variable.toUpperCase() ? undefined : misspeltAs(variable, unset);
+        readings[0] === '' || variable !== variable.toUpperCase() ? undefined : meantBy(variable, readings[0] ?? '');
       if (misspelt !== undefined) errors.push(`${path} line ${line}: ${isMisspelt(misspelt)}`);
     }
   }
@@ -337,7 +360,7 @@ function findValue(
     if (given !== undefined) throw new Error(`${name} is set too (${placeOf(given)}); set only one of the two`);
     const content = sources.readFile(path);
     if (content === undefined) throw new Error('there is no such file');
-    return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}` };
+    return { readings: [decodeSecret(Buffer.from(content))], origin: `${fileVariable} ${path}`, isWholeFile: true };
   } catch (error) {
     problems.errors.push(`${fileVariable} (${placeOf(named)}): ${messageOf(error)}`);
     return undefined;

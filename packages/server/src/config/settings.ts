@@ -44,6 +44,8 @@ export interface Config
     Partial<CheckConfig>,
     Partial<HistoryConfig>,
     UiConfig {
+  /** The variables of the secrets that look like placeholders. @internal */
+  readonly unexpanded?: readonly string[];
   readonly serverAddress: string;
   readonly shutdownTimeoutMs: number;
   readonly requestTimeoutMs: number;
@@ -100,7 +102,7 @@ export type LogFormat = 'json' | 'text';
 
 const logLevels = choice<LogLevel>('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent');
 
-export type SettingKey = keyof Config;
+export type SettingKey = Exclude<keyof Config, 'unexpanded'>;
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
   serverAddress: setting('SERVER_ADDRESS', address(0), 'host:port of the HTTP interface; port 0 takes a free one', {

@@ -23,7 +23,17 @@ export const PROTECTING: readonly string[] = VARIABLES.filter((name) =>
 const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => settings[key].name);
 /** Shortest text behind the name of a secret that is taken for the secret, and not for a variant such as QUORATE_ROOT_PASSWORD2. */
 const GLUED_MIN = 8;
-const TYPOS_MAX = 2;
+/** Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own QUORATE_TMP_DIR. */
+const LONG_NAME_LETTERS = 16;
+
+const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_AUTO'];
+/** Guessed names for each protection, and the settings that turn it on. A script's own QUORATE_ROOT_DIR or QUORATE_JOIN_ADDR is no guess. */
+const GUESSES: readonly (readonly [RegExp, readonly string[]])[] = [
+  [/^QUORATE_(?:TLS|SSL)(?:_|$)/, TLS_SWITCHES],
+  [/^QUORATE_PEER_TLS(?:_|$)/, ['QUORATE_PEER_TLS_CERT_FILE', ...TLS_SWITCHES]],
+  [/^QUORATE_ROOT_(?:PASS|PW|SECRET|CERT)/, ['QUORATE_ROOT_PASSWORD', 'QUORATE_ROOT_CERTIFICATE']],
+  [/^QUORATE_JOIN_(?:TOK|PASS|SECRET|KEY)/, ['QUORATE_JOIN_TOKEN']],
+];
 
 /** Returns the one of `names` that the text assigns a value to, in capital or small letters. */
 export function assignedIn(text: string, names: readonly string[] = VARIABLES): string | undefined {
@@ -45,18 +55,37 @@ export function gluedSecretIn(variable: string): string | undefined {
   );
 }
 
+function sorted(letters: string): string {
+  return letters.split('').toSorted().join('');
+}
+
 export function lettersOf(name: string): string {
   return name.toUpperCase().replace(/[^A-Z]/g, '');
 }
 
-/** Returns the one of `names` from which a variable that is no setting differs by at most two letters. */
+/** Returns the one of `names` from which a variable that is no setting differs by one or two letters. */
 export function misspeltAs(variable: string, names: readonly string[]): string | undefined {
   const letters = lettersOf(variable);
-  const isClose = (known: string): boolean =>
-    Math.abs(known.length - letters.length) <= TYPOS_MAX && editDistance(known, letters) <= TYPOS_MAX;
+  const isClose = (known: string): boolean => {
+    const isSwap = sorted(known) === sorted(letters);
+    const typosMax = known.length < LONG_NAME_LETTERS && !isSwap ? 1 : 2;
+    return Math.abs(known.length - letters.length) <= typosMax && editDistance(known, letters) <= typosMax;
+  };
   if (VARIABLES.includes(variable.toUpperCase()) || !names.map(lettersOf).some(isClose)) return undefined;
   const meant = nearest(variable, VARIABLES);
   return names.find((name) => name === meant);
+}
+
+/** Returns the setting that is missing if a variable that is no setting is meant to turn a protection on, and that protection is off. */
+export function protectionMeantBy(
+  variable: string,
+  value: string,
+  isSet: (name: string) => boolean,
+): string | undefined {
+  if (VARIABLES.includes(variable) || gluedSecretIn(variable) !== undefined || /^(?:false|no|off|0)$/i.test(value))
+    return undefined;
+  const [, switches = []] = GUESSES.find(([guess]) => guess.test(variable)) ?? [];
+  return switches.some((name) => isSet(name) || isSet(`${name}_FILE`)) ? undefined : switches[0];
 }
 
 /** The end of a sentence about a variable that is no setting. */

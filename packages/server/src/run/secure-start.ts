@@ -7,6 +7,7 @@ import { errorFields } from '../common/error-fields.js';
 import { isLoopback } from '../config/address.js';
 import { declaresRoot } from '../config/root-relations.js';
 import type { Config } from '../config/settings.js';
+import { refuseUnexpanded } from '../config/unexpanded.js';
 import type { Log } from './log.js';
 
 /** Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to upgrade. */
@@ -34,6 +35,7 @@ export async function secureStart(member: Member, config: Config, ports: ClientP
       if (member.door.rights().auth.isEnabled) return;
       // If root has disabled authentication, it stays disabled.
       if (!ports.gate.awaitsAuth) return declaresRoot(config) ? log.warn(STAYS_DISABLED) : warnIfOpen(ports, log);
+      refuseUnexpanded(config, ['rootPassword']);
       await declareRoot(member, config.rootPassword, config.raftTimeoutMs);
       return log.info('authentication is enabled, with the user root');
     } catch (error) {

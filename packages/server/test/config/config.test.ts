@@ -72,7 +72,14 @@ test('what a failed template leaves of a protecting setting is named', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '$ecret{1}' } }).rootPassword, '$ecret{1}');
   assert.match(parseWith({ QUORATE_TLS_DIR: '' }).warnings.join(), /^QUORATE_TLS_DIR is empty/);
   assert.match(parseWith({ QUORATE_SETTINGS_FILE: 'live' }, { live: '' }).warnings.join(), /live holds no setting/);
-  assert.ok(!parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '"$(root)"\n' }).ok);
+  const fromFile = parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '"$(root)"\n' });
+  assert.ok(fromFile.ok && fromFile.config.unexpanded === undefined);
+  assert.match(fromFile.warnings.join(), /that text is the secret/);
+  for (const text of ['$(openssl rand -hex 16)', '`cat secret`', '$K8S_ROOT_PASSWORD', '{{ root_password }}']) {
+    const result = parseWith({ QUORATE_ROOT_PASSWORD: text });
+    assert.deepEqual(result.ok && result.config.unexpanded, ['QUORATE_ROOT_PASSWORD']);
+    assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD .*nothing has expanded/);
+  }
 });
 
 test('a join token that begins with # never counts as not set', () => {
@@ -302,17 +309,22 @@ test('a misspelt protecting variable refuses the start, unless the setting is gi
   for (const [typo, name] of [
     ['QUORATE_ROOT_PASWORD', 'QUORATE_ROOT_PASSWORD'],
     ['QOURATE_ROOT_PASSWORD_FILE', 'QUORATE_ROOT_PASSWORD_FILE'],
+    ['QUORATE_TLS_CERT', 'QUORATE_TLS_CERT_FILE'],
+    ['QUORATE_TSL_DIR', 'QUORATE_TLS_DIR'],
+    ['QUORATE_ROOT_PW', 'QUORATE_ROOT_PASSWORD'],
     ['quorate_join_tokn', 'QUORATE_JOIN_TOKEN'],
   ] as const) {
     const error = `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
     const results = [parse({ env: { [typo]: 'a secret' } }), parse({ file: `${SEED_FILE}${typo}=secret\n` })];
     assert.deepEqual(
       results.map((result) => !result.ok && result.errors),
-      [[`environment: ${error}`], [`.env line 10: ${error}`]],
+      [[`environment: ${error} ${typo}`], [`.env line 10: ${error}`]],
     );
   }
   assert.ok(parse({ env: { QUORATE_JOIN_TOKN: 'old', QUORATE_JOIN_TOKEN: 'the-token-of-this-test' } }).ok);
   assert.ok(parse({ env: { QUORATE_ROOT_PASWORD: '' } }).ok);
+  const own = { QUORATE_TMP_DIR: 'a', QUORATE_ROOT_DIR: 'a', QUORATE_JOIN_ADDR: 'a', QUORATE_TLS_ENABLED: 'false' };
+  assert.ok(parse({ env: { ...own, QUORATE_TLS_SERVICE_HOST: '127.0.0.1' } }).ok);
 });
 
 test('unknown variables in the environment are warned of where they can only be meant for us', () => {
