@@ -29,6 +29,7 @@ const PATIENT_TIMEOUT_MS = 10_000;
 interface ServedStatus extends MemberStatus {
   /** The reason why the member gives way to a second cluster, if it does. */
   readonly givesWay?: string;
+  readonly lacksJoinAddress?: boolean;
 }
 
 export interface MemberRow {
@@ -75,12 +76,17 @@ export async function status(context: Context, neighbours: readonly string[], is
   const { rows, remarks, isAnswered, survivor } = mayMissSurvivor ? await within(PATIENT_TIMEOUT_MS) : quick;
   if (!isAnswered) throw new CliFailure(EXIT.unavailable, remarks.join('; '));
   const check = latestCheck(rows);
+  const warnings = warningsOf(rows);
   const lines = [
     ...(check === undefined ? [] : [checkLine(check)]),
     backupSummary(viewsOf(rows)) ?? [],
     ...remarks,
+    ...warnings,
   ].flat();
-  if (context.json) context.io.out(`${JSON.stringify({ members: rows.map(jsonRow), remarks, survivor, check })}\n`);
+  if (context.json)
+    context.io.out(
+      `${JSON.stringify({ members: rows.map(jsonRow), remarks, ...(warnings.length > 0 && { warnings }), survivor, check })}\n`,
+    );
   else context.io.out(statusTable(rows) + lines.map((remark) => `${printable(remark)}\n`).join(''));
   if (isStrict && remarks.length > 0) throw new CliFailure(EXIT.failed, `the cluster has a problem: ${remarks[0]}`);
 }
@@ -149,6 +155,16 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
   if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
   return remarks;
+}
+
+/** A warning does not fail `--strict`, because the cluster itself is sound. */
+function warningsOf(rows: readonly MemberRow[]): readonly string[] {
+  return viewsOf(rows)
+    .filter(({ lacksJoinAddress }) => lacksJoinAddress === true && rows.length > 1)
+    .map(
+      ({ name }) =>
+        `${name} has no join address, so it could not return after the loss of its disk: list all members in its SERVICE_RAFT_JOIN_ADDR`,
+    );
 }
 
 /** The check that the most advanced member knows. A lone member's last check is of a cluster that no longer exists. */

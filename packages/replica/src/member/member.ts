@@ -147,7 +147,7 @@ async function backupStarter({ backup, trace }: MemberSettings, dir: string): Pr
   return backup && (await (await import('./upload/open.js')).prepareBackup(backup, dir, trace !== undefined));
 }
 
-function beginningOf({ join, cluster }: MemberSettings): Beginning {
+function beginningOf({ join, beforeBootstrap, cluster }: MemberSettings): Beginning {
   if (cluster !== undefined) return { kind: 'listed', list: () => bootstrapList(cluster) };
-  return { kind: join === undefined ? 'found' : 'ask' };
+  return { kind: (join ?? beforeBootstrap) === undefined ? 'found' : 'ask' };
 }

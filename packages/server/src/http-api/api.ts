@@ -233,7 +233,7 @@ export class HttpApi implements RequestHandler {
       case 'POST /register-follower':
         return this.#register(request, handlers?.cluster);
       case 'GET /cluster/status':
-        return withMember(({ cluster }) => cluster.status(this.health.misplaced));
+        return withMember(({ cluster }) => cluster.status(this.health.misplaced, this.health.lacksJoinAddress));
       case 'GET /cluster/revision':
         return withMember(({ keys, cluster }) => keys.revisionAt(query, () => cluster.forces));
       case 'GET /cluster/members':

@@ -77,8 +77,12 @@ export class ClusterCalls {
   }
 
   /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */
-  status(givesWay?: string): HttpResponse {
-    const status = { ...this.#cluster.status(), ...(givesWay !== undefined && { givesWay }) };
+  status(givesWay?: string, lacksJoinAddress = false): HttpResponse {
+    const status = {
+      ...this.#cluster.status(),
+      ...(givesWay !== undefined && { givesWay }),
+      ...(lacksJoinAddress && { lacksJoinAddress }),
+    };
     if (status.backup !== undefined && !this.#mayMonitor()) status.backup = withoutPlace(status.backup);
     const isFounding = status.leaderId === 0 && this.#founders !== undefined;
     return answers.jsonOfState(isFounding ? { ...status, founders: this.#founders } : status);

@@ -119,6 +119,8 @@ export class Health {
    * still lists it. Normally undefined.
    */
   misplaced: string | undefined;
+  /** Whether the member would bootstrap after the loss of its disk, without asking another member. */
+  lacksJoinAddress = false;
   /** Whether the member refuses clients because it has yet to enable authentication. */
   awaitsAuth: () => boolean = () => false;
   diskHang: () => DiskHang | undefined = () => undefined;

@@ -67,3 +67,24 @@ it('a bootstrap member without join addresses is not ready while its old cluster
     await cluster.stop();
   }
 });
+
+it('a first member without join addresses bootstraps no second cluster while its own runs', async (t) => {
+  const cluster = await startCluster({ size: 1 });
+  t.after(() => cluster.stop());
+  const first = cluster.member('node1');
+  const others = [await cluster.addMember(), await cluster.addMember()];
+  for (const other of others) other.start();
+  await cluster.waitReady();
+  const put = { method: 'PUT', path: '/key/a', body: { value: 'kept' } } as const;
+  expectStatus(await first.call(put), 201);
+  assert.match((await quorate(['status', '-e', first.address])).out, /^node1 has no join address/m);
+  await first.kill('SIGKILL');
+  first.wipe();
+  first.start();
+  await first.waitLog(/a running cluster dials this peer address.*SERVICE_RAFT_JOIN_ADDR/);
+  expectStatus(await first.call(put), 503);
+  await first.kill('SIGTERM');
+  first.start('--service-raft-join-addr', others.map(({ address }) => address).join(','));
+  await cluster.waitReady();
+  expectStatus(await first.call({ method: 'GET', path: '/key/a' }), 200);
+});

@@ -76,7 +76,7 @@ export interface Booted {
  * Milliseconds that a new member waits for a connection from an existing cluster that may have just added the member. Such a cluster would
  * connect within this time, because its members retry their connections within a second (tcp/limits.ts).
  */
-const CALLER_MS = 1_500;
+export const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data directory. */
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;

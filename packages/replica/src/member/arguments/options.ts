@@ -196,6 +196,8 @@ export interface OpenOptions extends Partial<Tuning> {
    * added this member, and open() fails.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
+  /** Awaited before the member creates a cluster. `findCaller` listens for a cluster that dials this member's peer address. @internal */
+  readonly beforeBootstrap?: (findCaller: () => Promise<{ readonly clusterId: number } | undefined>) => Promise<void>;
   /**
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.
@@ -358,6 +360,7 @@ const OPEN: Shape<OpenOptions> = {
   learnersMax: checks.optional(checks.integer(0, 1_000)),
   signal: checks.optional(checks.signal),
   join: checks.optional(checks.callback()),
+  beforeBootstrap: checks.optional(checks.callback()),
   locate: checks.optional(checks.callback()),
   heartbeatMs: checks.optional(checks.integer(TICKS_PER_HEARTBEAT_MIN, 60_000)),
   electionMs: checks.optional(checks.integer(5 * TICKS_PER_HEARTBEAT_MIN, 600_000)),

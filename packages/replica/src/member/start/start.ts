@@ -5,7 +5,7 @@ import { sleep } from '../../adapters/system/timeouts.js';
 import { soon } from '../../adapters/system/timers.js';
 import { askPeer, QueryListener, QueryRefused } from '../../adapters/tcp/query.js';
 import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
-import type { Booted } from '../../core/boot/boot.js';
+import { type Booted, CALLER_MS } from '../../core/boot/boot.js';
 import type {
   BackupAnswer,
   BootAnswer,
@@ -24,7 +24,7 @@ import type { OpenDirectory } from './open-directory.js';
 
 const ASK_TIMEOUT_MS = 1_000;
 
-export interface StartOptions extends Pick<OpenOptions, 'join' | 'signal'> {
+export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstrap' | 'signal'> {
   readonly folder: OpenDirectory;
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
@@ -56,10 +56,14 @@ function carriedOut(step: BootStep, options: StartOptions, listener: StartListen
 }
 
 async function carryOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
-  const { join, signal } = options;
+  const { join, beforeBootstrap, signal } = options;
   switch (step.kind) {
     case 'join':
-      return checkedAnswer(await until(signal, 'rejected', async () => await join?.(step.request)));
+      return await until(signal, 'rejected', async () => {
+        const answer = checkedAnswer(join === undefined ? { found: 'alone' } : await join(step.request));
+        if (answer.kind === 'found') await beforeBootstrap?.(() => listener.caller(CALLER_MS));
+        return answer;
+      });
     case 'await-caller':
       return await until(signal, 'rejected', () => listener.caller(step.forMs));
     case 'consult':

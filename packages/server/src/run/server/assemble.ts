@@ -44,7 +44,7 @@ interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
 export function assemble(
   { tls, users, opened }: Prepared,
   config: Config,
-  { log, offersSample, live }: ServerModules,
+  { log, isDev, live }: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): Assembled {
   const metrics = new Metrics(() => opened.member);
@@ -77,7 +77,15 @@ export function assemble(
   });
   metrics.addCalls(etcd);
   const addresses = [config.serverAddress, ...(etcdOptions?.clientAddresses ?? [])];
-  const page = new PageRoute({ config, users, member: () => opened.member, addresses, api, offersSample, onFault });
+  const page = new PageRoute({
+    config,
+    users,
+    member: () => opened.member,
+    addresses,
+    api,
+    offersSample: isDev,
+    onFault,
+  });
   const http = new HttpServer(api, {
     ...httpSettings(config),
     budget,

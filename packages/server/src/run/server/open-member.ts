@@ -6,6 +6,7 @@ import { type Address, formatAddress } from '../../config/address.js';
 import { type Config, memberOptions } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { LiveSettings } from '../../live/live-settings.js';
+import { beforeBootstrap } from '../before-bootstrap.js';
 import { writeBootstrapList } from '../bootstrap-list.js';
 import type { EtcdOptions } from '../etcd-options.js';
 import { joinCluster } from '../join.js';
@@ -57,10 +58,14 @@ export interface ServerModules {
   readonly log: Log;
   /** Aborts startup: startServer() then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Whether the web page offers sample data, as it does for `quorate dev`. @internal */
-  readonly offersSample?: boolean;
+  /** Whether this is `quorate dev`, which bootstraps at once and offers sample data on its web page. @internal */
+  readonly isDev?: boolean;
   /** The source of changed settings. @internal */
   readonly live?: LiveSettings;
+}
+
+export function mayBootstrapAlone({ raftLeader, expect }: Config): boolean {
+  return raftLeader === true || expect === 1;
 }
 
 export async function openMember(
@@ -83,9 +88,9 @@ export async function openMember(
   if (raftStoreDir === undefined || raftNodeId === undefined || raftAddress === undefined) {
     throw new Error('a configuration without Raft needs SERVICE_DEBUG');
   }
-  const { expect, raftLeader, raftTimeoutMs: timeoutMs, joinToken: token } = config;
+  const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
   const { calls: security } = tls;
-  const found = raftLeader === true || expect === 1;
+  const found = mayBootstrapAlone(config);
   const onBootstrap = (members: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, members);
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
@@ -109,6 +114,7 @@ export async function openMember(
     found,
     stopsForRepair: true,
     join: addresses.length > 0 ? join : undefined,
+    ...(modules.isDev !== true && { beforeBootstrap: beforeBootstrap(config, log, signal) }),
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
