@@ -20,7 +20,7 @@ import { unpack, type Version } from '@quorate/testkit/releases/frozen';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PASSWORD = 'a good password';
-const USE_MS_MAX = 240_000;
+const USE_MS_MAX = 900_000;
 const LINK_BYTES_PER_MS = 2_000;
 
 /** Opens a client, by default as root. */
