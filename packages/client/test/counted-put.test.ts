@@ -23,6 +23,7 @@ test('a small put is a Put request, unless it attaches its key to a given lease'
 });
 
 test('a repeated put does not take a missing pair for a new key, because a member of 0.7.0 cannot tell', async () => {
+  const key = Buffer.from('a');
   const call = (
     method: { name: string },
     _request: unknown,
@@ -30,11 +31,10 @@ test('a repeated put does not take a missing pair for a new key, because a membe
     onSend?: (isInDoubt: boolean) => void,
   ) => {
     onSend?.(true);
-    const found = { key: Buffer.from('a'), value: Buffer.alloc(0), createRevision: 2 };
+    const found = { key, value: Buffer.alloc(0), createRevision: 2 };
     return Promise.resolve({ header: { revision: 5 }, ...(method.name === 'Range' && { kvs: [found] }) });
   };
   const backend = new WireBackend({ takesAnyValue: true, call } as unknown as Wire);
-  const key = Buffer.from('a');
   const success = [{ requestRange: { key, countOnly: true } }, { requestPut: { key } }];
   const { results } = await backend.txn({ compare: [], success, failure: [] }, {});
   assert.deepEqual(results[0], { kind: 'range', keyValues: [], count: 1, more: false });

@@ -20,7 +20,8 @@ export function countedPutOf({
   // etcd 3.4 checks every key of the lease for a Put request, which would make filling one lease take quadratic time.
   if (put.lease !== undefined && put.ignoreLease !== true) return undefined;
   const isPlain = Object.keys(count).length === 2 && put.prevKv !== true && put.change === undefined;
-  return isPlain && (put.value?.length ?? 0) <= VALUE_BYTES_MAX ? { ...put, prevKv: true, omitPrev: true } : undefined;
+  // V8 takes a microsecond to add a new property after a spread, so `omitPrev` comes first.
+  return isPlain && (put.value?.length ?? 0) <= VALUE_BYTES_MAX ? { omitPrev: true, ...put, prevKv: true } : undefined;
 }
 
 /** Returns the result that the transaction would have had. */

@@ -63,7 +63,7 @@ for (const version of [6, 7]) {
 test('the writes of a member that has not caught up yet are numbered, and keep their order', async (t) => {
   const { store } = await pair(t, 7);
   const dir = mkdtempSync(join(tmpdir(), 'quorate-repeats-'));
-  const peer = { listen: `127.0.0.1:${await freePorts(1)}` };
+  const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
   const late = await open({ dir, name: 'late', peer, join: (request) => store.cluster.join(request) });
   t.after(() => late.close({ timeoutMs: 100 }).then(() => rmSync(dir, { recursive: true })));
   const { mock } = t.mock.method(Numbering.prototype, 'begin');
@@ -73,7 +73,7 @@ test('the writes of a member that has not caught up yet are numbered, and keep t
 
 test('after a lost response, a put over a large value succeeds, and a write with a large result is not sent as a new one', async (t) => {
   const { store } = await pair(t, 7);
-  const { put } = UserDoor.prototype;
+  const put = Reflect.get(UserDoor.prototype, 'put');
   function losing(this: UserDoor, command: Uint8Array, waiter: LongWaiter): void {
     const lose = (): void => waiter.done(outcomeUnknown);
     put.call(this, command, { put: lose, done: lose });

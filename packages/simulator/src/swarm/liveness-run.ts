@@ -25,6 +25,8 @@ export interface LivenessRunResult extends Pick<RunResult, 'failure' | 'lines'> 
 
 /** Election timeouts within which a pending call must end. A member waits four for a lost reply, and a vote may be split. */
 const END_ELECTIONS = 10;
+/** Milliseconds for which a starting member waits for its first leader, if its clock is slow. */
+const START_MS = 7_000;
 /** Election timeouts within which the majority must serve again. */
 const SERVE_ELECTIONS = 30;
 /** Election timeouts until a call's deadline, and between the members' checks, whose entries would fill the log. No run lasts so long. */
@@ -167,10 +169,18 @@ class LivenessRun {
     const { schedule } = this.#world;
     const healedMs = schedule.nowMs;
     const calls = this.#calls.filter((call) => majority.includes(call.member) && isPending(call));
-    const haveEnded = this.#until(END_ELECTIONS, () => !calls.some(isPending));
+    const haveEnded = this.#awaitEnd(calls);
     this.pending = calls.length;
     this.elections = (schedule.nowMs - healedMs) / this.#electionMs;
     require(haveEnded, 'pending call', () => calls.filter(isPending).map(describe).join(', '));
+  }
+
+  /** Returns whether the calls end in time. A member that has seen no leader since its start waits longer by design (leaderless.ts). */
+  #awaitEnd(calls: readonly Call[]): boolean {
+    const haveEnded = (): boolean => !calls.some(isPending);
+    if (this.#until(END_ELECTIONS, haveEnded)) return true;
+    const areStarting = calls.filter(isPending).every(({ member }) => member.replica?.counters.leaderChanges === 0);
+    return areStarting && this.#until(START_MS / this.#electionMs, haveEnded);
   }
 
   /** Tries the members in turn, as a client does. A healed member may stay cut off from a leader outside the majority. */
@@ -179,9 +189,9 @@ class LivenessRun {
     const endMs = schedule.nowMs + SERVE_ELECTIONS * this.#electionMs;
     for (let turn = 0; ; turn += 1) {
       const call = this.#call(majority[turn % majority.length] as Member, kind);
-      require(this.#until(END_ELECTIONS, () => !isPending(call)), 'pending call', () => describe(call));
+      require(this.#awaitEnd([call]), 'pending call', () => describe(call));
       if (call.result?.ok === true) return;
-      require(schedule.nowMs < endMs, 'liveness', () => `the majority serves no ${kind}`);
+      require(turn < majority.length || schedule.nowMs < endMs, 'liveness', () => `the majority serves no ${kind}`);
       this.#until(0.5, () => false);
     }
   }
