@@ -110,7 +110,7 @@ async function attempt(use: Use, hasUsers: boolean, programs: string, OwnClient:
       endpoints: [member.address],
       ...login,
       callsMax: 20_000,
-      callTimeoutMs: 60_000,
+      callTimeoutMs: USE_MS_MAX,
       ...options,
     });
     clients.push(client);
