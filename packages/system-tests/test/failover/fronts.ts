@@ -42,7 +42,10 @@ function rotation(scene: Scene, members: readonly ProcessMember[]): () => Proces
 async function forward(scene: Scene, host: string, port: number, to: () => ProcessMember | undefined): Promise<void> {
   const server = createServer({ noDelay: true }, (near) => {
     const member = to();
-    if (member === undefined) return void near.destroy();
+    if (member === undefined) {
+      near.destroy();
+      return;
+    }
     const far = connect({ host: '127.0.0.1', port: Number(member.address.split(':')[1]), noDelay: true });
     near.on('error', () => far.destroy());
     far.on('error', () => near.destroy());

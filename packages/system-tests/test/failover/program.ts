@@ -2,17 +2,10 @@
 import assert from 'node:assert/strict';
 import { setTimeout as delay } from 'node:timers/promises';
 import { inspect } from 'node:util';
-import type { ClientOptions, ClientStore } from '@quorate/client';
-import type { ClusterOptions, MemberStore } from '@quorate/replica';
+import type { ClientStore } from '@quorate/client';
+import type { MemberStore } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import type { Cell } from './table.js';
-import { type Change, DATA, enter } from './ways-in.js';
-
-export interface Plan {
-  readonly way: Cell['way'];
-  readonly connect?: ClientOptions;
-  readonly open?: ClusterOptions & { readonly shared?: boolean };
-}
+import { type Change, DATA, enter, type Plan } from './ways-in.js';
 
 const CALLERS = 4;
 /** Callers pause between calls, so that several cells fit on a machine. Around a failure they do not, so that it hits writes in flight. */

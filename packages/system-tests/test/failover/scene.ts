@@ -7,8 +7,9 @@ import { fileURLToPath } from 'node:url';
 import { ProcessMember, type ProcessMemberOptions, SHORT_LIVED_NODE } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import type { NetworkOrder } from './faulty-network.js';
-import type { Orders, Plan } from './program.js';
+import type { Orders } from './program.js';
 import type { Cell } from './table.js';
+import type { Plan } from './ways-in.js';
 
 export const HOST_NAME = 'store.test';
 export const FAULTY_NETWORK = `--import=${new URL('faulty-network.js', import.meta.url).href}`;
@@ -69,12 +70,8 @@ export class Scene {
 
   logs(): string {
     // On a busy machine, the warnings of slow turns and requests would hide all else.
-    const linesOf = (one: ProcessMember): string[] =>
-      one
-        .logText(500)
-        .split('\n')
-        .filter((line) => !/WARN +slow/.test(line));
-    return this.processes.flatMap((one) => linesOf(one).slice(-6)).join('\n');
+    const logs = this.processes.map((one) => one.logText(500).split('\n'));
+    return logs.flatMap((lines) => lines.filter((line) => !/WARN +slow/.test(line)).slice(-6)).join('\n');
   }
 
   async close(): Promise<void> {

@@ -15,6 +15,7 @@ const APP = { user: 'app', password: 'the password of app' };
 
 /** The limit is small, because the time to fill it counts against the program's locks. Each command needs a connection of its own. */
 const connectionsMaxOf = ({ cell }: Scene): number => (cell.way === 'command-line' ? 10 : 4);
+const command = (): string[] => shortLivedCommand().toSpliced(1, 0, FAULTY_NETWORK);
 const urlOf = ({ isSecure }: Scene, address: string): string => `${isSecure ? 'https' : 'http'}://${address}`;
 const ready = (member: ProcessMember): Promise<unknown> =>
   waitUntil(() => isHealthy(member), `${member.name} is ready`);
@@ -60,7 +61,6 @@ async function startMembers(scene: Scene): Promise<readonly ProcessMember[]> {
     }),
     ...(cell.failure === 'out-of-room' && { QUORATE_HTTP_CONNECTIONS_MAX: String(connectionsMaxOf(scene)) }),
   };
-  const command = (): string[] => shortLivedCommand().toSpliced(1, 0, FAULTY_NETWORK);
   const { members } = await ProcessCluster.create({ size: 3, command, env, folder });
   scene.processes.push(...members);
   for (const member of members) member.start();

@@ -1,6 +1,6 @@
 /** The cells of the failover contract, and the exceptions that docs/guide/errors.md lists for users. */
 
-export const WAYS = [
+const WAYS = [
   'three-addresses', // connect() with the address of each member
   'balancer', // connect() with one address, that of a TCP balancer with health checks
   'changing-name', // connect() with one name, which leads to another healthy member every moment

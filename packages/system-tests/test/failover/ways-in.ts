@@ -1,9 +1,17 @@
 /** The same calls and recipes through each way in. */
 import assert from 'node:assert/strict';
 import type { Store } from '@quorate/api';
+import type * as Library from '@quorate/client';
 import type { Client, ClientOptions, Lock } from '@quorate/client';
+import type { ClusterOptions } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import type { Plan } from './program.js';
+import type { Cell } from './table.js';
+
+export interface Plan {
+  readonly way: Cell['way'];
+  readonly connect?: ClientOptions;
+  readonly open?: ClusterOptions & { readonly shared?: boolean };
+}
 
 export const DATA = 'app/data/';
 
@@ -34,7 +42,7 @@ export async function enter({ way, connect: options, open: openOptions }: Plan):
     return throughStore(await open(openOptions));
   }
   if (way === 'command-line') return await throughCommands(options);
-  const library = (await bundle('client')) as typeof import('@quorate/client');
+  const library = (await bundle('client')) as typeof Library;
   if (way !== 'client') return throughStore(await library.connect(options));
   const client = new library.Client(options);
   // A Client has no recipes, so a store runs them on the client's connections.
