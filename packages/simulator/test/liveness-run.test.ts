@@ -6,8 +6,8 @@ import { runLiveness } from '../src/swarm/liveness-run.js';
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['TEST_RUNS'] ?? 20);
 const TIMELINE_LINES = 400;
-/** Seeds with a failed transfer, a lost large write, a lost membership change, and a leader that a healed member cannot reach. */
-const RARE_SEEDS = [44, 86, 94, 211, 560, 594];
+/** Seeds with a failed transfer, lost requests, an unreachable leader, a read that awaits entries, and a snapshot beside a frozen member. */
+const RARE_SEEDS = [44, 86, 94, 211, 560, 594, 1800, 1929];
 
 test('pending calls end at a healed majority, without other traffic', (t) => {
   let [calls, longest] = [0, 0];

@@ -56,7 +56,6 @@ import type { Snapshots } from './snapshots/snapshots.js';
 import { type ReplicaCounters, zeroCounters } from './state/counters.js';
 import type { FrozenState, StateMachine } from './state/state-machine.js';
 import { noWorkListener, WorkMeter } from './state/work-meter.js';
-import { DeafLeader } from './timing/deaf-leader.js';
 import { FirstElection } from './timing/first-election.js';
 import { IdleDetector } from './timing/idle.js';
 import { heedSign } from './timing/leader-gone.js';
@@ -87,7 +86,6 @@ export class Replica implements NetworkInput {
   readonly #firstElection: FirstElection;
   #nowTick = 0;
   readonly #leaderless: Leaderless;
-  readonly #deafLeader: DeafLeader;
   readonly #departure: Departure;
   readonly #priorities: Priorities;
   readonly #idle: IdleDetector;
@@ -145,7 +143,6 @@ export class Replica implements NetworkInput {
     });
     this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
     this.#leaderless = new Leaderless(options);
-    this.#deafLeader = new DeafLeader(options.electionTicks);
     this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
       isEarly: (data) => this.#storeDuties.isEarly(data),
@@ -318,7 +315,7 @@ export class Replica implements NetworkInput {
   unreachable(peer: MemberId): void {
     if (this.#halted) return;
     this.#peers.lost(peer);
-    if (peer === this.#raft.leader) this.#deafLeader.disconnected(peer);
+    if (peer === this.#raft.leader) this.#leaderless.deaf.disconnected(peer);
     this.#raft.reportUnreachable(peer);
     // A peer does not answer a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
     // Otherwise keep them pending: this member will ask the peer for their status.
@@ -385,7 +382,8 @@ export class Replica implements NetworkInput {
     this.#raft.tick();
     const isDue = !this.quarantine.isOn && this.#firstElection.isDue(this.#raft, this.#state, this.#nowTick);
     if (isDue && this.#raft.campaign()) this.#firstElection.end();
-    this.#watchLeader();
+    this.#leaderless.tick(this.#raft.leader, this.#requests, this.#reads);
+    if (this.#raft.leader !== NO_MEMBER) this.#router.submitWaiting();
     this.#requests.expire(this.#nowTick);
     this.#router.askAfterLost();
     this.#reads.expire(this.#nowTick);
@@ -492,7 +490,7 @@ export class Replica implements NetworkInput {
     });
     this.turns.entriesApplied += this.#applier.apply(this.#state, ready.committedEntries);
     for (const state of ready.readStates) this.#reads.confirm(state);
-    if (ready.readStates.length > 0) this.#deafLeader.responded();
+    if (ready.readStates.length > 0) this.#leaderless.deaf.responded();
     const { pending } = this.#reads;
     this.#reads.release(this.#state.appliedIndex, this.quarantine.refusal);
     this.turns.readsServed += pending - this.#reads.pending;
@@ -561,13 +559,6 @@ export class Replica implements NetworkInput {
     this.#router.submitWaiting();
   }
 
-  #watchLeader(): void {
-    this.#leaderless.tick(this.#raft.leader);
-    this.#deafLeader.tick(this.#raft.leader, this.#requests, this.#reads);
-    if (this.#raft.leader === NO_MEMBER) this.#leaderless.giveUp(this.#requests, this.#reads);
-    else this.#router.submitWaiting();
-  }
-
   // ---- messages --------------------------------------------------------------------------------------------------
 
   #receive(from: MemberId, message: PeerMessage): void {
@@ -584,7 +575,7 @@ export class Replica implements NetworkInput {
         this.#router.receive(from, message);
         break;
       case 'forward-reply':
-        this.#deafLeader.responded();
+        this.#leaderless.deaf.responded();
         this.#router.receiveReply(from, message);
         break;
       case 'snapshot-begin':

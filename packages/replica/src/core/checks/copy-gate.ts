@@ -12,6 +12,8 @@ import type { StateMachine } from '../state/state-machine.js';
 
 /** Election timeouts without a commit after which the other members no longer count as a majority. Their disks may hang. */
 const STALL_ELECTIONS = 2;
+/** Election timeouts of silence after which a connected member no longer delays the snapshot of another. */
+const FROZEN_ELECTIONS = 4;
 /** Election timeouts of silence after which a member needs a new check. With less, one on a bad link would outlast no hashing. */
 const FORGET_ELECTIONS = 20;
 
@@ -43,9 +45,10 @@ export class CopyGate {
     return this.#needy.has(id);
   }
 
-  /** True if a check must not wait for the member: it has no current state to hash, and a snapshot waits for the result. */
+  /** True if a check must not wait for the member: it has no current state to hash or is frozen, and a snapshot waits for the result. */
   isExcused(id: MemberId): boolean {
-    return this.#needy.has(id) && [...this.#needy.values()].some(({ isHeld }) => isHeld);
+    const isFrozen = id !== this.#options.memberId && !this.#isHeard(id, FROZEN_ELECTIONS);
+    return (this.#needy.has(id) || isFrozen) && [...this.#needy.values()].some(({ isHeld }) => isHeld);
   }
 
   /** Whether the leader may send its state to `to` now. Raft asks again at each heartbeat. */

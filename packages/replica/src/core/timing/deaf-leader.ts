@@ -35,7 +35,6 @@ export class DeafLeader {
     if (this.#waitedTicks < this.#patienceTicks) return;
     this.#waitedTicks = 0;
     requests.failAll(noLeader);
-    reads.reissue(Number.POSITIVE_INFINITY);
-    reads.failWaiting();
+    reads.failAll(noLeader);
   }
 }

@@ -10,11 +10,13 @@ import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import { noLeader } from '../common/failure.js';
 import type { Reads } from '../requests/reads.js';
 import type { Requests } from '../requests/requests.js';
+import { DeafLeader } from './deaf-leader.js';
 
 /** After startup, requests wait for a leader for two election timeouts plus this many milliseconds. etcd uses the same value. */
 const START_PATIENCE_MS = 5_000;
 
 export class Leaderless {
+  readonly deaf: DeafLeader;
   readonly #electionTicks: number;
   #patienceTicks: number;
   #ticks = 0;
@@ -22,6 +24,7 @@ export class Leaderless {
   #postponedTicks = 0;
 
   constructor(options: { readonly electionTicks: number; readonly tickMs: number }) {
+    this.deaf = new DeafLeader(options.electionTicks);
     this.#electionTicks = options.electionTicks;
     this.#patienceTicks = Math.ceil(START_PATIENCE_MS / options.tickMs) + 2 * options.electionTicks;
   }
@@ -31,10 +34,12 @@ export class Leaderless {
     return this.#ticks;
   }
 
-  tick(leader: MemberId): void {
+  tick(leader: MemberId, requests: Requests, reads: Reads): void {
     if (leader !== NO_MEMBER) this.ended();
     else if (this.#postponedTicks === 0) this.#ticks += 1;
     if (this.#postponedTicks > 0) this.#postponedTicks -= 1;
+    this.deaf.tick(leader, requests, reads);
+    if (leader === NO_MEMBER) this.#giveUp(requests, reads);
   }
 
   /**
@@ -73,11 +78,14 @@ export class Leaderless {
   }
 
   /** Fails the requests and reads that have waited too long for a leader. */
-  giveUp(requests: Requests, reads: Reads): void {
+  #giveUp(requests: Requests, reads: Reads): void {
     if (this.isLong) {
       requests.failWaiting(noLeader);
       reads.failWaiting();
     }
-    if (this.isVeryLong) requests.failUndecided();
+    if (!this.isVeryLong) return;
+    requests.failUndecided();
+    // A confirmed read may wait for entries that no leader sends any more.
+    reads.failAll(noLeader);
   }
 }
