@@ -98,7 +98,7 @@ process.on('unhandledRejection', (error) => {
 process.on('message', (name: keyof Orders) => {
   void Promise.resolve(orders[name]()).then(
     (result) => process.send?.({ result }),
-    (error: unknown) => process.send?.({ error: inspect(error) }),
+    (error: unknown) => process.send?.({ error: `${inspect(error)}\nlongest call: ${Math.round(longestMs)} ms` }),
   );
 });
 process.on('SIGTERM', () => void Promise.resolve(store?.close()).then(() => process.exit(0)));
