@@ -25,11 +25,11 @@ test('the packages, the chart and the changelog have the version that the progra
     assert.equal((JSON.parse(read(file)) as { version: string }).version, QUORATE_VERSION, file);
   }
   assert.equal(/^appVersion: (.*)$/m.exec(read('deploy/helm/quorate/Chart.yaml'))?.[1], QUORATE_VERSION);
-  assert.equal(/^## (.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
+  assert.equal(/^## (?!Unreleased)(.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
 });
 
 test("the changelog's release before the present one is frozen, and is the tests' previous release", () => {
-  const version = [...read('CHANGELOG.md').matchAll(/^## (.*)$/gm)][1]?.[1] as Version;
+  const version = [...read('CHANGELOG.md').matchAll(/^## (?!Unreleased)(.*)$/gm)][1]?.[1] as Version;
   const missing = (['programs', 'data', 'names'] as const).filter((part) => !existsSync(frozenFile(part, version)));
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
