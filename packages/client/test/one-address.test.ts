@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { pipeline } from 'node:stream';
 import { describe, type TestContext, test } from 'node:test';
-import { rotatingLookup } from '@quorate/api/common/lookups';
+import { rotatingLookup } from '@quorate/api/node/lookups';
 import { GRPC_CODES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client } from '../src/index.js';

@@ -11,7 +11,14 @@ import { formatAddress, isUnspecified, parseAddress } from './address.js';
 import { checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
-import { isHashWord, readingsOfVariable, withoutFileMarks } from './readings.js';
+import {
+  isHashWord,
+  looksUnexpanded,
+  PLACEHOLDER,
+  REFERENCE,
+  readingsOfVariable,
+  withoutFileMarks,
+} from './readings.js';
 import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
@@ -25,7 +32,6 @@ import {
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
-import { looksUnexpanded, PLACEHOLDER, REFERENCE } from './unexpanded.js';
 import {
   assignedIn,
   gluedSecretIn,

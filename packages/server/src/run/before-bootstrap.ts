@@ -2,8 +2,8 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions } from '@quorate/replica';
 import type { Config } from '../config/settings.js';
-import { refuseUnexpanded } from '../config/unexpanded.js';
 import type { Log } from './log.js';
+import { refuseUnexpanded } from './secure-start.js';
 
 const REMINDER_MS = 60_000;
 

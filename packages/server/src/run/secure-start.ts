@@ -5,9 +5,9 @@ import type { ClientGate } from '@quorate/replica/serving';
 import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
 import { isLoopback } from '../config/address.js';
+import { looksUnexpanded } from '../config/readings.js';
 import { declaresRoot } from '../config/root-relations.js';
-import type { Config } from '../config/settings.js';
-import { refuseUnexpanded } from '../config/unexpanded.js';
+import { type Config, type SettingKey, settings } from '../config/settings.js';
 import type { Log } from './log.js';
 
 /** Milliseconds between two attempts to enable authentication. The obstacle may be a member that an operator is about to upgrade. */
@@ -52,4 +52,10 @@ function warnIfOpen({ addresses, requireCertificates }: ClientPorts, log: Log): 
   if (open.length === 0) return;
   const advice = 'set QUORATE_ROOT_PASSWORD or QUORATE_TLS_DIR (docs/operating/security.md), or listen on localhost';
   log.warn({ addresses: open, advice }, 'anybody who reaches this port can read and write all keys');
+}
+
+/** Throws if one of these secrets is a placeholder. */
+export function refuseUnexpanded({ unexpanded = [] }: Config, keys: readonly SettingKey[]): void {
+  const name = keys.map((key) => settings[key].name).find((one) => unexpanded.includes(one));
+  if (name !== undefined) throw new Error(`${name}: ${looksUnexpanded(name)}`);
 }

@@ -1,6 +1,6 @@
 /** Creates the plain TCP sockets between members. See tls/peer-sockets.ts for the TLS equivalent. */
 import { connect, createServer, type Server, type Socket } from 'node:net';
-import { sharedLookup } from '@quorate/api/common/lookups';
+import { sharedLookup } from '@quorate/api/node/lookups';
 import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';
 import type { PeerSchemes } from './peer-schemes.js';

@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext, SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import type { Purpose } from '@quorate/api/common/tls-files';
+import type { Purpose } from '@quorate/api/node/tls-files';
 import { WatchedFiles } from '../system/watched-files.js';
 import { contentsOf, filesOf, type Material, materialOf } from './material.js';
 import type { TlsOptions } from './options.js';

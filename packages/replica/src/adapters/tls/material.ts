@@ -3,6 +3,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
+import { unreadable } from '@quorate/api/common/unreadable';
 import {
   anchorOf,
   certificatesIn,
@@ -10,8 +11,7 @@ import {
   type Purpose,
   type TlsFile,
   unfitness,
-} from '@quorate/api/common/tls-files';
-import { unreadable } from '@quorate/api/common/unreadable';
+} from '@quorate/api/node/tls-files';
 import { chainTo } from './chain.js';
 import { opensslCiphers } from './ciphers.js';
 import type { TlsOptions } from './options.js';

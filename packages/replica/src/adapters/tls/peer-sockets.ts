@@ -6,7 +6,7 @@
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
-import { sharedLookup } from '@quorate/api/common/lookups';
+import { sharedLookup } from '@quorate/api/node/lookups';
 import { RareReports } from '../system/rare-reports.js';
 import { forget, later } from '../system/timers.js';
 import type { JoinToken } from '../tcp/join-token.js';

@@ -13,9 +13,8 @@ const waiting = new Map<string, Callback[]>();
 
 export const sharedLookup: LookupFunction = (name, options, callback) => {
   const key = JSON.stringify([name, options]);
-  const others = waiting.get(key);
-  if (others !== undefined) return void others.push(callback);
-  const callbacks = [callback];
+  const callbacks = waiting.get(key) ?? [];
+  if (callbacks.push(callback) > 1) return;
   waiting.set(key, callbacks);
   dns.lookup(name, options, (...result) => {
     waiting.delete(key);
