@@ -70,7 +70,8 @@ describe('three members with TLS and users', () => {
     first.wipe();
     appendFileSync(`${first.dataDirectory}.env`, `SERVICE_RAFT_JOIN_ADDR=${first.address}\n`);
     first.start();
-    await expectYielding(first, /node1 is a cluster of its own, .* dials its peer address/);
+    await first.waitLog(/a running cluster dials this peer address/);
+    expectStatus(await first.call({ method: 'GET', path: '/readyz' }), 503);
     for (const other of others) await other.waitReady();
   });
 
