@@ -145,9 +145,9 @@ function isUnexpanded(name: string, found: Found, { errors, warnings }: Problems
   const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
   if (!matches(REFERENCE) && !matches(PLACEHOLDER)) return false;
   const place = `${name} (${placeOf(found)})`;
-  if (found.isWholeFile === true)
+  if (matches(REFERENCE)) errors.push(`${place}: ${UNREPLACED}`);
+  else if (found.isWholeFile === true)
     warnings.push(`${place}: the file holds what looks like a placeholder, and that text is the secret`);
-  else if (matches(REFERENCE)) errors.push(`${place}: ${UNREPLACED}`);
   else warnings.push(`${place}: ${looksUnexpanded(name)}. If that text is in use, change the secret`);
   return found.isWholeFile !== true;
 }
@@ -289,13 +289,18 @@ function isMisspelt(name: string): string {
 }
 
 /** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
-function reportLost({ env, flags }: ConfigSources, file: Files, { errors, warnings }: Problems): void {
-  const flagged = new Set(settingKeys.filter((key) => flags[key] !== undefined).map((key) => settings[key].name));
+function reportLost(sources: ConfigSources, file: Files, { errors, warnings }: Problems): void {
+  const { env, flags } = sources;
+  const flagged = new Map(settingKeys.map((key) => [settings[key].name, flags[key]]));
+  const textOf = (name: string): string => find(name, flagged.get(name), sources, file)?.readings.at(-1) ?? '';
   const isSet = (name: string): boolean =>
-    flagged.has(name) || env[name] !== undefined || file.values.has(name) || file.overriding?.values.has(name) === true;
+    env[name] !== undefined ||
+    file.values.has(name) ||
+    file.overriding?.values.has(name) === true ||
+    textOf(name) !== '';
   const unset = PROTECTING.filter((name) => ![name, `${name}_FILE`, name.replace(/_FILE$/, '')].some(isSet));
   const meantBy = (variable: string, value: string): string | undefined =>
-    misspeltAs(variable, unset) ?? (isTyped(variable) ? protectionMeantBy(variable, value, isSet) : undefined);
+    misspeltAs(variable, unset) ?? (isTyped(variable) ? protectionMeantBy(variable, value, textOf) : undefined);
   for (const [variable, value = ''] of Object.entries(env)) {
     const meant = value === '' ? undefined : unset.find((name) => lettersOf(name) === lettersOf(variable));
     if (meant !== undefined)

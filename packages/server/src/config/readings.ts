@@ -60,5 +60,5 @@ export const PLACEHOLDER: RegExp =
   /^["']?(?:\$\(.+\)|`.+`|\$\{.+\}|\{\{.+\}\}|\$[A-Z][A-Z\d]*_[A-Z\d_]+|%[A-Z]\w*_\w+%)["']?$/;
 
 export function looksUnexpanded(name: string): string {
-  return `the value looks like a command or a placeholder that nothing has expanded: give the secret itself, or use ${name}_FILE, which takes any text`;
+  return `the value looks like a command or a placeholder that nothing has expanded: give the secret itself, or use ${name}_FILE if you mean this text`;
 }

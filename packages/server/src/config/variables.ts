@@ -26,6 +26,7 @@ const GLUED_MIN = 8;
 /** Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own QUORATE_TMP_DIR. */
 const LONG_NAME_LETTERS = 16;
 
+const OFF = /^(?:false|f|no|none|off|disabled?|0)?$/i;
 const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_AUTO'];
 /** Guessed names for each protection, and the settings that turn it on. A script's own QUORATE_ROOT_DIR or QUORATE_JOIN_ADDR is no guess. */
 const GUESSES: readonly (readonly [RegExp, readonly string[]])[] = [
@@ -80,12 +81,11 @@ export function misspeltAs(variable: string, names: readonly string[]): string |
 export function protectionMeantBy(
   variable: string,
   value: string,
-  isSet: (name: string) => boolean,
+  textOf: (name: string) => string,
 ): string | undefined {
-  if (VARIABLES.includes(variable) || gluedSecretIn(variable) !== undefined || /^(?:false|no|off|0)$/i.test(value))
-    return undefined;
+  if (VARIABLES.includes(variable) || gluedSecretIn(variable) !== undefined || OFF.test(value)) return undefined;
   const [, switches = []] = GUESSES.find(([guess]) => guess.test(variable)) ?? [];
-  return switches.some((name) => isSet(name) || isSet(`${name}_FILE`)) ? undefined : switches[0];
+  return switches.some((name) => !OFF.test(textOf(name) + textOf(`${name}_FILE`))) ? undefined : switches[0];
 }
 
 /** The end of a sentence about a variable that is no setting. */

@@ -72,7 +72,8 @@ test('what a failed template leaves of a protecting setting is named', () => {
   assert.equal(accepted({ env: { QUORATE_ROOT_PASSWORD: '$ecret{1}' } }).rootPassword, '$ecret{1}');
   assert.match(parseWith({ QUORATE_TLS_DIR: '' }).warnings.join(), /^QUORATE_TLS_DIR is empty/);
   assert.match(parseWith({ QUORATE_SETTINGS_FILE: 'live' }, { live: '' }).warnings.join(), /live holds no setting/);
-  const fromFile = parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '"$(root)"\n' });
+  assert.ok(!parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '"$(root)"\n' }).ok);
+  const fromFile = parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '{{ my password }}' });
   assert.ok(fromFile.ok && fromFile.config.unexpanded === undefined);
   assert.match(fromFile.warnings.join(), /that text is the secret/);
   for (const text of ['$(openssl rand -hex 16)', '`cat secret`', '$K8S_ROOT_PASSWORD', '{{ root_password }}']) {
@@ -323,6 +324,8 @@ test('a misspelt protecting variable refuses the start, unless the setting is gi
   }
   assert.ok(parse({ env: { QUORATE_JOIN_TOKN: 'old', QUORATE_JOIN_TOKEN: 'the-token-of-this-test' } }).ok);
   assert.ok(parse({ env: { QUORATE_ROOT_PASWORD: '' } }).ok);
+  assert.ok(!parse({ env: { QUORATE_TLS_CERT: 'a.crt', QUORATE_TLS_AUTO: 'false' } }).ok);
+  assert.ok(parse({ env: { QUORATE_TLS_MODE: 'disabled' } }).ok);
   const own = { QUORATE_TMP_DIR: 'a', QUORATE_ROOT_DIR: 'a', QUORATE_JOIN_ADDR: 'a', QUORATE_TLS_ENABLED: 'false' };
   assert.ok(parse({ env: { ...own, QUORATE_TLS_SERVICE_HOST: '127.0.0.1' } }).ok);
 });
