@@ -16,12 +16,12 @@ export function beforeBootstrap(
   config: Config,
   log: Log,
   signal: AbortSignal,
+  isMajorityEmpty: () => boolean,
 ): NonNullable<OpenOptions['beforeBootstrap']> {
   return async (findCaller) => {
-    // A cluster's first member often has no join address, or only its own. If it loses its disk after the cluster has grown, only the
+    // A cluster's first member often has no join address, or outdated ones. If it loses its disk after the cluster has grown, only the
     // dials of the other members show that the cluster exists.
-    const hasAskedOthers = config.raftJoinAddresses.length > 1 || (config.expect ?? 1) > 1;
-    const caller = hasAskedOthers ? undefined : await findCaller();
+    const caller = isMajorityEmpty() ? undefined : await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, log, signal);
     // A restore brings back a cluster whose secrets exist already.
     if (config.restore !== 'if-empty') refuseUnexpanded(config, ['rootPassword', 'joinToken']);

@@ -5,7 +5,7 @@
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { it } from 'node:test';
-import { quorate } from '@quorate/testkit/servers/command-line';
+import { nobodyAt, quorate } from '@quorate/testkit/servers/command-line';
 import { expectStatus, startCluster } from './support.js';
 
 it('a bootstrap member that lost its directory waits for the others, bootstraps alone, and is not ready once they are back', async () => {
@@ -80,10 +80,13 @@ it('a first member without join addresses bootstraps no second cluster while its
   assert.match((await quorate(['status', '-e', first.address])).out, /^node1 has no join address/m);
   await first.kill('SIGKILL');
   first.wipe();
-  first.start();
-  await first.waitLog(/a running cluster dials this peer address.*SERVICE_RAFT_JOIN_ADDR/);
-  expectStatus(await first.call(put), 503);
-  await first.kill('SIGTERM');
+  const outdated = `${first.address},${await nobodyAt()}`;
+  for (const flags of [[], ['--service-raft-join-addr', outdated, '--service-raft-timeout', '2s']]) {
+    first.start(...flags);
+    await first.waitLog(/a running cluster dials this peer address.*SERVICE_RAFT_JOIN_ADDR/);
+    expectStatus(await first.call(put), 503);
+    await first.kill('SIGTERM');
+  }
   first.start('--service-raft-join-addr', others.map(({ address }) => address).join(','));
   await cluster.waitReady();
   expectStatus(await first.call({ method: 'GET', path: '/key/a' }), 200);
