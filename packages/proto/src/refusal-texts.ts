@@ -57,6 +57,11 @@ export function refusalOf({ grpcCode, message, refusal }: Status): RefusalCode {
   return name ?? texts.find(([text]) => text.test(message))?.[1] ?? BY_STATUS[grpcCode] ?? 'Failed';
 }
 
+/** Returns the code of an invalid request. A leader sends its followers only the text, whether it lacks a feature or keeps to a limit. */
+export function refusalOfInvalid(message: string): RefusalCode {
+  return refusalOf({ grpcCode: GRPC_CODES.INVALID_ARGUMENT, message });
+}
+
 /** Returns the status of a watch's cancellation, which has no gRPC code of its own. Go puts a prefix before some reasons. */
 export function statusOfCancellation(reason: string, refusal: string): Status {
   const message = reason.replace(/^rpc error: code = \w+ desc = /, '') || ETCD_ERRORS.WatchCanceled.text;

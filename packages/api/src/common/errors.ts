@@ -1,4 +1,5 @@
 /** The error class for all store calls, whether the store runs in this process or on a server. */
+import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 
 /**
@@ -122,7 +123,7 @@ export function invalid(message: string, cause?: unknown): StoreError {
 export function refusalIn(error: unknown): RefusalCode | undefined {
   if (!(error instanceof StoreError) || error.outcome === 'unknown') return undefined;
   if (error.code === 'request-too-large') return 'RequestTooLarge';
-  return error.code === 'configuration-refused' ? 'NeedsUpgrade' : error.refusal;
+  return error.code === 'configuration-refused' ? refusalOfInvalid(error.message) : error.refusal;
 }
 
 /** @internal Whether a request was refused for its size or its number of operations. A server may have lower limits than etcd's defaults. */

@@ -1,5 +1,7 @@
 /** Translates errors of the member and its store into etcd's errors [E44]. */
+
 import { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES, MessageTooLargeError } from '@quorate/proto';
+import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 import { UPDATE_REFUSALS, type UpdateRefusal } from '@quorate/proto/updates';
 import { type ErrorCode, QuorateError } from '@quorate/replica';
@@ -134,7 +136,7 @@ export function memberFailure({ code, message }: { readonly code: ErrorCode; rea
  */
 export function writeFailure(failure: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
   return failure.code === 'configuration-refused'
-    ? invalidArgument(failure.message, 'NeedsUpgrade')
+    ? invalidArgument(failure.message, refusalOfInvalid(failure.message))
     : memberFailure(failure);
 }
 

@@ -5,6 +5,7 @@
  * Requests are subject to gRPC's message size limit. The JSON body may be twice that size, mainly to allow for base64. Responses have no
  * size limit and are streamed as the client reads (json-sender.ts).
  */
+
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import {
@@ -20,6 +21,7 @@ import {
   parseJson,
   TooManyPartsError,
 } from '@quorate/proto';
+import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
 import { claimOf } from '../../listen/claims.js';
@@ -282,7 +284,12 @@ function decoded(codec: Codec<unknown>, parts: RequestParts, body: Buffer, reply
   } catch (error) {
     if (!(error instanceof ProtoError)) throw error;
     if (error instanceof TooManyPartsError) reply.fail(parts.failureOf(error));
-    else reply.fail({ code: GRPC_CODES.INVALID_ARGUMENT, refusal: 'Invalid', message: error.message });
+    else
+      reply.fail({
+        code: GRPC_CODES.INVALID_ARGUMENT,
+        refusal: refusalOfInvalid(error.message),
+        message: error.message,
+      });
     return undefined;
   }
 }
