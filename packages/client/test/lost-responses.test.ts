@@ -86,6 +86,13 @@ describe('a write whose response is lost', () => {
     assert.equal(await versionOf('app/first'), 1);
   });
 
+  test('learns that it has created its key without another request', async (t) => {
+    const { relay, store, kv } = await relayed(t, servers, { auth: APP });
+    const call = t.mock.method(wireOf(store.client).calls, 'call');
+    relay.loseNext();
+    assert.deepEqual([(await kv.put('app/fresh', '1')).created, call.mock.callCount()], [true, 1]);
+  });
+
   test('increments once, and returns its own sum', async (t) => {
     const { relay, kv } = await relayed(t, servers, { auth: APP });
     relay.loseNext(() => root.kv.increment('app/sum', { by: 10 }));
@@ -250,4 +257,13 @@ test('a cluster that was restored at the same address refuses a repeated write, 
   });
   await assert.rejects(kv.increment('sum'), UNKNOWN);
   assert.deepEqual([relay.writes, await kv.increment('sum')], [2, 2]);
+});
+
+test("a merge that the leader's limit refuses is not sent again in another form", async (t) => {
+  const [, root] = await sole(t);
+  await root.kv.put(
+    'wide',
+    JSON.stringify(Object.fromEntries(Array.from({ length: 60_000 }, (_, at) => [`p${at}`, 0]))),
+  );
+  await assert.rejects(root.kv.merge('wide', { a: 1 }), { kind: 'invalid', message: /the merge is too large/ });
 });

@@ -68,7 +68,10 @@ export class Relay {
     // An async iterator would destroy the stream at the request's end.
     stream.on('data', (chunk: Buffer) => chunks.push(chunk));
     await once(stream, 'end');
-    const { headers, body, trailers } = await ask(this.#target, request, Buffer.concat(chunks));
+    const response = await ask(this.#target, request, Buffer.concat(chunks)).catch(() => undefined);
+    // A client that waits asks for the status, perhaps while the server restarts.
+    if (response === undefined) return stream.close();
+    const { headers, body, trailers } = response;
     if (TICKET_PATHS.has(request[':path'] ?? '') && Number(headers['grpc-status']) !== GRPC_CODES.UNIMPLEMENTED) {
       this.writes += 1;
       const meanwhile = this.#meanwhile;

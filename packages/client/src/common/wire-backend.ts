@@ -89,7 +89,7 @@ export class WireBackend implements Backend {
       isRepeated = isInDoubt;
     });
     const revision = header?.revision ?? 0;
-    if (!isRepeated || prevKv !== undefined) return countedPutResultOf(revision, prevKv === undefined);
+    if (!isRepeated || prevKv !== undefined) return countedPutResultOf(revision, (prevKv?.version ?? 0) === 0);
     // In a rolling upgrade, one member may omit the pair, and a member of 0.7.0 then responds to the repetition as if the key were new.
     const createdAt = async (at: number): Promise<number> =>
       (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??

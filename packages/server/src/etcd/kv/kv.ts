@@ -188,7 +188,7 @@ export class KvService {
       ({ revision }, header) => {
         const created = hasCreated(ownStoreOf(door), operation.key, revision);
         if (!created.ok) throw new Refused(writeFailure(created));
-        return { header, prevKv: created.value ? undefined : EMPTY_PAIR, value: NO_BYTES };
+        return { header, prevKv: { ...EMPTY_PAIR, version: created.value ? 0 : 1 }, value: NO_BYTES };
       },
     );
   }

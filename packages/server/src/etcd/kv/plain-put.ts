@@ -30,8 +30,8 @@ const BEFORE_TTL: readonly number[] = [0x18, 1, ...PREV_KV, 0x30, 1, 0xd0, 0x3e]
  */
 const MORE_BYTES = 2;
 
-/** The response's field `prev_kv`, with an empty pair. */
-const EMPTY_PREV_KV = Uint8Array.of(0x12, 0);
+/** The response's field `prev_kv`, with an empty pair of version 0 or 1. */
+const [WAS_ABSENT, WAS_PRESENT] = [Uint8Array.of(0x12, 0), Uint8Array.of(0x12, 2, 0x20, 1)];
 const NO_VALUE = new Uint8Array(0);
 
 /** Converts an encoded PutRequest to a log command. Returns undefined if the request needs the ordinary path. */
@@ -128,8 +128,7 @@ export class PlainPut implements PutWaiter {
     const { door, headers } = this.#owner;
     const created = hasCreated(ownStoreOf(door), key, revision);
     if (!created.ok) this.#call.fail(writeFailure(created));
-    else if (created.value) this.#call.okEncoded(headers.answer(revision));
-    else this.#call.okEncoded(Buffer.concat([headers.answer(revision), EMPTY_PREV_KV]));
+    else this.#call.okEncoded(Buffer.concat([headers.answer(revision), created.value ? WAS_ABSENT : WAS_PRESENT]));
   }
 
   done(result: Result<Response>): void {
