@@ -26,7 +26,8 @@ export class Extension {
       return await send();
     } catch (error) {
       if (!lacksExtension(error)) throw error;
-      // All clients must change at the moment of an upgrade: one that still used a window in place of a token bucket would double the limit.
+      // A refusal that an upgrade ends is not remembered, so that all clients change at the same moment. A client that still used a window
+      // in place of a token bucket would double the limit.
       if (refusalIn(error) !== 'NeedsUpgrade') this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
       return undefined;
     }

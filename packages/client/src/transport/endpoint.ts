@@ -118,6 +118,7 @@ export class Endpoint {
   }
 }
 
+/** Returns whether calls should move from a failed connection to one that has just responded at the same address. */
 function isBetter(fresh: Connection, old: Connection): boolean {
   if (old.isRetired) return false;
   const areKnown = old.memberId !== undefined && fresh.memberId !== undefined;

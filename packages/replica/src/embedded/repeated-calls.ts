@@ -169,11 +169,11 @@ export class RepeatedCalls {
 function verdictOf(
   setback: Setback | undefined,
   write: NumberedWrite | undefined,
-): ReturnType<NumberedWrite['failed']> {
-  if (write === undefined) return setback?.kind === 'refused' && setback.isPassing ? 'retry' : 'fail';
+): ReturnType<NumberedWrite['failed']> | 'done' {
+  if (write === undefined) return setback?.kind === 'refused' && setback.isPassing ? 'retry' : 'done';
   if (setback !== undefined) return write.failed(setback);
   write.succeeded();
-  return 'fail';
+  return 'done';
 }
 
 /** Returns undefined for a success. */

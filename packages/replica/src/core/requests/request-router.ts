@@ -261,7 +261,7 @@ export class RequestRouter {
       return;
     }
     const done = (result: Result<AdminAnswer>): void => {
-      // Any index tells a member that has missed this reply to stop waiting.
+      // If this reply is lost, the sender asks for the request's status. A recorded index, whichever it is, says that the request has ended.
       this.#taken.record(from, requestId, this.#owner.appliedIndex());
       if (result.ok) this.#reply(from, requestId, 'ok', '', encodeJson(result.value));
       else this.#refuse(from, requestId, result);

@@ -16,6 +16,14 @@ test('an aborted backup fails as unavailable, without the checksum that marks a 
   assert.equal(blobs.send.mock.callCount(), 0);
   assert.deepEqual(
     blobs.end.mock.calls.map((one) => one.arguments),
-    [[{ code: GRPC_CODES.UNAVAILABLE, message: 'etcdserver: the snapshot was read too slowly' }]],
+    [
+      [
+        {
+          code: GRPC_CODES.UNAVAILABLE,
+          refusal: 'Interrupted',
+          message: 'etcdserver: the snapshot was read too slowly',
+        },
+      ],
+    ],
   );
 });
