@@ -11,6 +11,24 @@ import { isShared, settingsOf, storeFailure } from './client.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 
+/** Time for the first dial. It grows with each further one, so that a member that is merely slow is reached too. */
+const DIAL_MS = 2_000;
+
+/** Returns a connected client, or the reason why there is none. A lone address that stays silent is dialled again: it may be a balancer's. */
+async function connected(reach: Reach, deadlineMs: number): Promise<Client | string> {
+  for (let connectTimeoutMs = DIAL_MS; ; connectTimeoutMs += DIAL_MS / 2) {
+    const begunMs = performance.now();
+    const timeoutMs = Math.max(1, Math.min(reach.timeoutMs, Math.ceil(deadlineMs - begunMs)));
+    const client = new Client({ ...settingsOf({ ...reach, timeoutMs, credentials: undefined }), connectTimeoutMs });
+    const problem = await searchOnce(client).then(() => undefined, messageOf);
+    if (problem === undefined) return client;
+    await client.close();
+    // A timer may fire a little early.
+    const wasSilent = performance.now() - begunMs > 0.95 * connectTimeoutMs;
+    if (!wasSilent || reach.addresses.length > 1) return problem;
+  }
+}
+
 /**
  * Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the timeout, and a write is applied once.
  * `reasons` are the failures of endpoints that `reach` no longer lists.
@@ -23,12 +41,18 @@ export async function singleCall<Request, Response>(
 ): Promise<Response> {
   const { addresses, credentials } = reach;
   const deadlineMs = performance.now() + reach.timeoutMs;
-  const client = new Client(settingsOf({ ...reach, credentials: undefined }));
+  const client = await connected(reach, deadlineMs);
+  if (typeof client === 'string') {
+    if (isShared(reach)) throw noneServed([`${addresses[0]}: ${client}`]);
+    const { failOver } = await import('./http.js');
+    const timeoutMs = addresses.length > 1 ? reach.timeoutMs : Math.max(1, deadlineMs - performance.now());
+    const rest = { ...reach, timeoutMs };
+    // The search also fails at a frozen member. A write that was sent there would have an unknown outcome.
+    return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
+  }
   try {
-    const problem = await searchOnce(client).then(() => undefined, messageOf);
     // The call carries the password, because a token needs a leader, which a serializable read must do without.
-    if (problem === undefined) return await client.call(method, request, { metadata: loginHeaders(credentials) });
-    if (isShared(reach)) throw noneServed([`${addresses[0]}: ${problem}`]);
+    return await client.call(method, request, { metadata: loginHeaders(credentials) });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     const address = error.endpoint?.replace(/^https?:\/\//, '') ?? addresses.join();
@@ -42,11 +66,6 @@ export async function singleCall<Request, Response>(
   } finally {
     await client.close();
   }
-  const { failOver } = await import('./http.js');
-  const timeoutMs = addresses.length > 1 ? reach.timeoutMs : Math.max(1, deadlineMs - performance.now());
-  const rest = { ...reach, timeoutMs };
-  // The search also fails at a frozen member. A write that was sent there would have an unknown outcome.
-  return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
 }
 
 /** Makes the call at the JSON gateway, for an endpoint without HTTP/2, such as a proxy. */

@@ -247,6 +247,20 @@ testModes('commands pass a frozen endpoint, and send no write to it', async (t, 
   assert.deepEqual([alone.code, alone.err], [4, `quorate: ${frozen}: no response in time\n`]);
 });
 
+test('a command behind one address passes a frozen member that gets every other connection', async (t) => {
+  const { hostname, port } = new URL(`http://${(await runPlainEtcd(t)).address}`);
+  let dials = 0;
+  const balancer = createTcpServer((near) => {
+    near.on('error', () => {}).resume();
+    if (dials++ % 2 === 1)
+      near.pipe(connect(Number(port), hostname.replaceAll(/[[\]]/g, '')).on('error', () => {})).pipe(near);
+  });
+  await once(balancer.listen(0, 'localhost'), 'listening');
+  t.after(() => balancer.close());
+  const ran = await plainQuorate(['put', 'a', 'b', '-e', `localhost:${(balancer.address() as AddressInfo).port}`]);
+  assert.deepEqual(ran, { code: 0, out: 'created\n', err: '' });
+});
+
 testModes('a serializable read needs no leader, not even to log in', async (t, { quorate, runEtcd }) => {
   const { member, address } = await runEtcd(t, {
     door: (door) =>
