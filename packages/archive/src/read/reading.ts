@@ -114,6 +114,8 @@ export class Reading {
       yield* entries.filter(({ index, type }) => type === 'normal' && index > moment.index && index <= last);
       if (next !== undefined) return;
     }
+    const shortfall = await this.shortfall();
+    if (shortfall !== undefined) throw shortfall;
   }
 
   /** The last index that the planned files lead to. */

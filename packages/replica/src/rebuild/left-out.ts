@@ -1,5 +1,5 @@
 /** A revision is not the whole state: changes of users and roles take none, so a restore to a revision can undo one unnoticed. */
-import { ArchiveError, type Moment, type Reading } from '@quorate/archive';
+import { ArchiveError, BucketError, type Moment, type Reading } from '@quorate/archive';
 import { commandIn } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { containsCommand } from '../core/state/command-version.js';
@@ -19,7 +19,7 @@ export async function userChangesLeftOut(reading: Reading, moment: Moment): Prom
     }
   } catch (error) {
     // Damage after the moment is often the very reason for this restore, and must not stop it.
-    if (!(error instanceof ArchiveError)) throw error;
+    if (!(error instanceof ArchiveError || error instanceof BucketError)) throw error;
     changes.add('any in a file that cannot be read');
   }
   if (changes.size === 0) return [];

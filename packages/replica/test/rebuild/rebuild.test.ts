@@ -62,6 +62,9 @@ describe('rebuild', () => {
     assert.match(await warningsAt(3), /^revision 3 leaves out .*: delete-user "leaver"\./);
     damage(history, file);
     assert.match(await warningsAt(3), /a file that cannot be read/);
+    await history.log(put('a', '3'));
+    bucketOf(history).files.delete(file);
+    assert.match(await warningsAt(3), /a file that cannot be read/);
   });
 
   it('expires a lease only where the log does, however old the backup is', async () => {
