@@ -1,7 +1,9 @@
 /** Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Store, StoreError } from '@quorate/api';
+import { Store } from '@quorate/api';
+import { ClientError } from '@quorate/client';
+import { GRPC_CODES } from '@quorate/proto';
 import { testStore } from '@quorate/replica/test-store';
 import { openMember, STORES } from '../stores.js';
 
@@ -60,7 +62,7 @@ test('a limit with a long name is not refused while most of the quota is free', 
 test('a client changes to the bucket as soon as its server is upgraded, and so shares it with new clients', async (t) => {
   const store = testStore();
   const backend = Store.backendOf(store);
-  const refusal = new StoreError('invalid-argument', 'invalid', 'etcdserver: change is 5; allowed: SET');
+  const refusal = new ClientError(GRPC_CODES.INVALID_ARGUMENT, 'invalid', 'etcdserver: change is 5; allowed: SET');
   t.mock.method(backend, 'txn', () => Promise.reject(refusal), { times: 1 });
   assert.equal((await store.rateLimit('a', BUCKET)).allowed, true);
   const allowed: boolean[] = [];

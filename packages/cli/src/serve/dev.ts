@@ -36,7 +36,7 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
       if (mayStandIn) noteDevAddress(dir, address);
       io.out(linesFor(address));
     };
-    await runServer(result.config, load, { onServing, isDev: true });
+    await runServer(result.config, load, { onServing, offersSample: true });
   } finally {
     lock?.release();
     rmSync(dir, { recursive: true, force: true });

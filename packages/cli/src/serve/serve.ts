@@ -94,8 +94,8 @@ export interface RunOptions {
   readonly onReady?: (log: Log) => void;
   /** Like `onReady`, but the callback receives the host:port that serves clients. */
   readonly onServing?: (address: string) => void;
-  /** Whether this is `quorate dev`. */
-  readonly isDev?: boolean;
+  /** Whether the web page offers sample data. */
+  readonly offersSample?: boolean;
 }
 
 /** Runs a server until a signal stops it. */
@@ -116,7 +116,7 @@ export async function runServer(
     stop.abort(new Error(`stopped by ${signal}`));
   });
   try {
-    const modules = { ...(await load()), log, live, signal: stop.signal, isDev: options.isDev === true };
+    const modules = { ...(await load()), log, live, signal: stop.signal, offersSample: options.offersSample === true };
     const settings = { ...config, connectionsMax: connectionsFor(config, log) };
     const run = (): Promise<Ending> => runMember(live.over(settings), modules, options);
     const { rejoin, raftStoreDir } = config;

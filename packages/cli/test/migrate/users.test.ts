@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { Client } from '@quorate/client';
-import { SERVICES } from '@quorate/proto';
+import { Client, ClientError } from '@quorate/client';
+import { ETCD_ERRORS, SERVICES } from '@quorate/proto';
 import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
@@ -114,10 +114,9 @@ test('the responses of etcd 3.4 to logins tell that it asks for users, and who h
   const unknown = { ...SERVICES['etcdserverpb.Auth'].AuthStatus, path: '/etcdserverpb.Auth/Unknown' };
   t.mock.method(source.auth, 'status', () => target.call(unknown, {}));
   assert.equal((await copyUsers(source, source, assert.fail)).isEnabled, false);
-  const refusal = (await target.call(unknown, {}).catch((error: unknown) => error)) as Error;
   t.mock.method(source, 'call', (_method: unknown, { name }: { name: string }) => {
-    const reason = name === 'anna' ? 'password was given for no password user' : 'invalid user ID or password';
-    return Promise.reject(Object.assign(refusal, { message: `authentication failed, ${reason}` }));
+    const { grpcCode, text } = ETCD_ERRORS[name === 'anna' ? 'NoPasswordUser' : 'AuthFailed'];
+    return Promise.reject(new ClientError(grpcCode, 'rejected', text));
   });
   assert.equal((await copyUsers(source, target, assert.fail)).isEnabled, true);
   assert.equal(to.member.door.rights().auth.users.get('anna')?.passwordHash, '');

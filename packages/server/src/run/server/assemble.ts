@@ -44,7 +44,7 @@ interface Assembled extends Pick<Interfaces, 'api' | 'http' | 'etcd' | 'page'> {
 export function assemble(
   { tls, users, opened }: Prepared,
   config: Config,
-  { log, isDev, live }: ServerModules,
+  { log, offersSample, live }: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): Assembled {
   const metrics = new Metrics(() => opened.member);
@@ -83,7 +83,7 @@ export function assemble(
     member: () => opened.member,
     addresses,
     api,
-    offersSample: isDev,
+    offersSample,
     onFault,
   });
   const http = new HttpServer(api, {

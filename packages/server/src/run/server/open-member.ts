@@ -58,8 +58,8 @@ export interface ServerModules {
   readonly log: Log;
   /** Aborts startup: startServer() then rejects with the signal's reason. */
   readonly signal?: AbortSignal;
-  /** Whether this is `quorate dev`, which bootstraps at once and offers sample data on its web page. @internal */
-  readonly isDev?: boolean;
+  /** Whether the web page offers sample data. Only `quorate dev` does, which also bootstraps at once. @internal */
+  readonly offersSample?: boolean;
   /** The source of changed settings. @internal */
   readonly live?: LiveSettings;
 }
@@ -115,7 +115,9 @@ export async function openMember(
     found,
     stopsForRepair: true,
     join: addresses.length > 0 ? join : undefined,
-    ...(modules.isDev !== true && { beforeBootstrap: beforeBootstrap(config, log, signal, () => isMajorityEmpty) }),
+    ...(modules.offersSample !== true && {
+      beforeBootstrap: beforeBootstrap(config, log, signal, () => isMajorityEmpty),
+    }),
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
