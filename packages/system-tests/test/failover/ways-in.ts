@@ -1,4 +1,4 @@
-/** The same calls and recipes through each way in. */
+/** Each way in offers the same calls and recipes to the program. */
 import assert from 'node:assert/strict';
 import type { Store } from '@quorate/api';
 import type * as Library from '@quorate/client';
