@@ -34,8 +34,11 @@ export interface AddResult {
 
 type PartResult = Pick<TxnResult, 'succeeded' | 'results'>;
 
+/** All tokens have one length, so that a job at the size limit is always taken or always refused. */
 export function newToken(store: BasicStore): string {
-  return Math.floor(store.random() * 36 ** 8).toString(36);
+  return Math.floor(store.random() * 36 ** 8)
+    .toString(36)
+    .padStart(8, '0');
 }
 
 /** Returns the conditions under which no job has had this id lately. */
