@@ -48,9 +48,10 @@ async function allowedOf(
   return results.filter(({ allowed }) => allowed).length;
 }
 
+/** Leaves out Status, with which a client probes a member that is slow to respond. */
 async function requestsAt(address: string): Promise<number> {
   const metrics = await (await fetch(`http://${address}/metrics`)).text();
-  return [...metrics.matchAll(/^grpc_server_started_total\S* (\d+)$/gm)].reduce(
+  return [...metrics.matchAll(/^grpc_server_started_total(?!.*"Status")\S* (\d+)$/gm)].reduce(
     (sum, [, count]) => sum + Number(count),
     0,
   );
