@@ -93,6 +93,8 @@ export class Store extends LeaseQueries {
   readonly dates: RevisionDates;
   readonly numbered: NumberedCommands;
   readonly #control: Control;
+  /** Number of keys that the last sweep() worked on. */
+  lastSweptKeys = 0;
   readonly #sweeper: Sweeper;
   readonly #txnOperationsMax: number;
   readonly #plainPut: PlainPutReader;
@@ -567,8 +569,9 @@ export class Store extends LeaseQueries {
    * from a write, a compaction or the end of a reader.
    */
   sweep(keysMax: number): boolean {
-    this.#deletions.expand(keysMax);
+    const expanded = this.#deletions.expand(keysMax);
     const isSweeping = this.#sweeper.sweep(keysMax, this.#compactRevision);
+    this.lastSweptKeys = expanded + keysMax - this.#sweeper.unusedKeys;
     const hasAborted = this.readers.enforceLimits(this.#compactRevision);
     const hasMore = isSweeping || hasAborted || this.#deletions.size > 0;
     this.debt.paid(keysMax, hasMore);

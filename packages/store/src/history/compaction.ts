@@ -84,6 +84,11 @@ export class Sweeper {
     this.#hasUnpinned ||= wasCompacted && this.#keyspace.pins.bytes > 0;
   }
 
+  /** The part of the last sweep()'s `keysMax` that it did not need. Negative if it took more. */
+  get unusedKeys(): number {
+    return this.#budget;
+  }
+
   /** Garbage-collects the old versions of about `keysMax` keys. Returns true if more work is ready. */
   sweep(keysMax: number, compactRevision: number): boolean {
     this.#budget = keysMax;

@@ -40,18 +40,22 @@ export class PendingDeletions {
     }
   }
 
-  /** Writes tombstones for about `keysMax` more keys of the oldest deletions in each queue. */
-  expand(keysMax: number): void {
+  /** Writes tombstones for about `keysMax` more keys of the oldest deletions in each queue, and returns their number. */
+  expand(keysMax: number): number {
+    let expanded = 0;
     for (const queue of [this.#scattered, this.#ranges]) {
       let [left, done] = [keysMax, 0];
       for (const deletion of queue) {
         const { keysLeft } = deletion;
-        if (left <= 0 || deletion.expand(left)) break;
+        if (left <= 0) break;
+        expanded += Math.min(left, keysLeft);
+        if (deletion.expand(left)) break;
         left -= keysLeft;
         done++;
       }
       queue.splice(0, done);
     }
     if (this.#ranges.length === 0) this.#keyspace.leases.expandAt = undefined;
+    return expanded;
   }
 }

@@ -39,6 +39,16 @@ function versionsWrittenBy(store: Store, operation: Command['operation']): numbe
   return store.keyspace.versions.count - count;
 }
 
+test('a sweep reports the keys that it worked on, not its budget', () => {
+  const store = filled();
+  sweepAll(store);
+  store.sweep(2_000);
+  assert.equal(store.lastSweptKeys, 0);
+  apply(store, { kind: 'compact', revision: store.revision });
+  store.sweep(2_000);
+  assert.equal(store.lastSweptKeys, 2_000);
+});
+
 test('a large deletion stays lazy in a transaction that may fail', () => {
   for (const other of [keep('z'), check('quorate/limits/a/', 2)])
     assert.ok(versionsWrittenBy(filled(), txn([], [del('k', 'l'), other])) < 200);

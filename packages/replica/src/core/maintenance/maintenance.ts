@@ -50,7 +50,7 @@ export class Maintenance {
     store.readers.limits = this.#readerLimits;
     this.#owner.work.sweep(() => store.sweep(keys));
     if (store.debt.dueKeys > 0 || this.#isUrgent(store)) this.#owner.requestTurn();
-    return keys;
+    return store.lastSweptKeys;
   }
 
   #isUrgent(store: Store): boolean {
