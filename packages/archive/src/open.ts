@@ -1,7 +1,12 @@
 /** Opens the archive that a cluster's settings name. */
 import { anchorsIn } from '@quorate/api/node/tls-files';
 import type { Bucket } from './bucket/bucket.js';
-import { type CredentialSource, credentialSource, defaultCredentials } from './bucket/credentials.js';
+import {
+  type CredentialSource,
+  credentialSource,
+  defaultCredentials,
+  withFileVariables,
+} from './bucket/credentials.js';
 import { DirectoryBucket, type LastGeneration } from './bucket/directory-bucket.js';
 import { RETRY_POLICY, systemWaiter } from './bucket/retrying-bucket.js';
 import { readSettingFile } from './bucket/setting-file.js';
@@ -41,9 +46,10 @@ async function readAuthorities(name: string): Promise<string> {
 }
 
 /** Files are read at once. A role's service is not asked yet, because its outage must not keep a member from starting. */
-async function openCredentials(s3: S3Settings, env: Environment): Promise<CredentialSource> {
+async function openCredentials(s3: S3Settings, env: Environment, ca: string | undefined): Promise<CredentialSource> {
   const named = credentialSource(s3, env);
-  const role = named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env) : undefined;
+  const role =
+    named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env, ca) : undefined;
   if (role !== undefined) return role;
   const credentials = named ?? defaultCredentials(env);
   await credentials();
@@ -52,13 +58,14 @@ async function openCredentials(s3: S3Settings, env: Environment): Promise<Creden
 
 async function openBucket(
   target: BackupTarget,
-  { mustExist = false, lastGeneration, env = process.env }: OpenOptions,
+  { mustExist = false, lastGeneration, env: given = process.env }: OpenOptions,
 ): Promise<Bucket> {
+  const env = withFileVariables(given, target.s3?.variables);
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
   const { s3 = {} } = target;
-  const credentials = await openCredentials(s3, env);
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
+  const credentials = await openCredentials(s3, env, ca);
   const { S3Bucket } = await import('./bucket/s3-bucket.js');
   return new S3Bucket(location, { credentials, ca });
 }

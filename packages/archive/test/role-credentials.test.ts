@@ -10,7 +10,7 @@ import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { roleCredentials } from '../src/bucket/role-credentials.js';
-import type { Environment } from '../src/bucket/target.js';
+import type { Environment, S3Settings } from '../src/bucket/target.js';
 import { openArchive } from '../src/index.js';
 
 const HOUR_MS = 3_600_000;
@@ -45,8 +45,8 @@ async function mock(t: TestContext) {
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const file = path.join(home, 'token');
   writeFileSync(file, 'first\n');
-  const open = async (env: Environment) =>
-    (await openArchive({ url: 's3://bucket/a', keyFile: 'none', s3: { endpoint } }, { env })).bucket;
+  const open = async (env: Environment, s3: S3Settings = {}) =>
+    (await openArchive({ url: 's3://bucket/a', keyFile: 'none', s3: { endpoint, ...s3 } }, { env })).bucket;
   const web = { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: 'arn:role', AWS_ENDPOINT_URL_STS: endpoint };
   const agent = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${endpoint}/v1`, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file };
   return { state, home, file, open, web, agent };
@@ -70,7 +70,7 @@ test("a role's credentials are fetched once, at the first request, and sign it",
 
 test('credentials are renewed with the newest token, and serve until their expiry if that fails', async (t) => {
   const { state, file, web } = await mock(t);
-  const source = roleCredentials(web, () => state.dateMs) ?? assert.fail('the variables name a role');
+  const source = roleCredentials(web, undefined, () => state.dateMs) ?? assert.fail('the variables name a role');
   const key = async (): Promise<string> => (await source()).accessKeyId;
   assert.equal(await key(), 'key1');
   writeFileSync(file, 'second');
@@ -92,6 +92,23 @@ test('a key comes before a role, and the default file after it', async (t) => {
   for (const env of [{ ...agent, AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'x' }, agent, {}])
     await (await open({ ...env, HOME: home })).put('a', Uint8Array.of(1));
   assert.deepEqual(state.keys, ['variable undefined', 'key1 session', 'file undefined']);
+});
+
+test('a named profile is never replaced by another', async (t) => {
+  const { state, file, open } = await mock(t);
+  writeFileSync(file, '[admin]\naws_access_key_id=admin\naws_secret_access_key=x');
+  const env = { AWS_SHARED_CREDENTIALS_FILE: file, AWS_PROFILE: 'readonly' };
+  await assert.rejects(open(env), { kind: 'invalid-setting', message: /AWS_PROFILE names a profile that .* lacks/ });
+  await (await open(env, { credentialsFile: file })).put('a', Uint8Array.of(1));
+  assert.deepEqual(state.keys, ['admin undefined']);
+});
+
+test("an env file's key serves, unless the environment names credentials", async (t) => {
+  const { state, open, agent } = await mock(t);
+  const variables = { AWS_ACCESS_KEY_ID: 'file', AWS_SECRET_ACCESS_KEY: 'x', AWS_SESSION_TOKEN: 'of-file' };
+  for (const env of [{}, { AWS_ACCESS_KEY_ID: 'variable', AWS_SECRET_ACCESS_KEY: 'y' }, agent])
+    await (await open(env, { variables })).put('a', Uint8Array.of(1));
+  assert.deepEqual(state.keys, ['file of-file', 'variable undefined', 'key1 session']);
 });
 
 test('a role without a whole address is an invalid setting', () => {

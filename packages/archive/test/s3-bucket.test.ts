@@ -171,3 +171,14 @@ test('a private CA must be named, and may be an intermediate', async (t) => {
   await assert.rejects(put(), { kind: 'unavailable', message: /UNABLE_TO_VERIFY_LEAF_SIGNATURE/ });
   await assert.rejects(put(ca.write('other', 'text')), { kind: 'invalid-setting', message: /holds no certificate/ });
 });
+
+test('the private CA also holds for the service that gives out credentials', async (t) => {
+  const ca = new TestCa(t);
+  const grant = reply(200, '<AccessKeyId>a</AccessKeyId><SecretAccessKey>b</SecretAccessKey>');
+  const { endpoint } = await scripted(t, [grant, reply(200)], { tls: ca.issue('s3', 'server') });
+  const env = { AWS_ENDPOINT_URL: endpoint, AWS_WEB_IDENTITY_TOKEN_FILE: ca.write('token', 'x'), AWS_ROLE_ARN: 'role' };
+  const put = async (caFile?: string) =>
+    (await openArchive({ ...TARGET, s3: { endpoint, caFile } }, { env })).bucket.put('a', Buffer.of(1));
+  await assert.rejects(put(), { message: /gave no credentials: UNABLE_TO_VERIFY/ });
+  await put(ca.caFile);
+});

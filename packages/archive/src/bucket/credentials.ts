@@ -34,26 +34,46 @@ function jsonPairs(text: string, source: string): [string, unknown][] {
   }
 }
 
-/** Takes the lines outside any section, and those of the profile. A file with one section needs no name for it. */
-function linePairs(text: string, profile: string): [string, unknown][] {
+/** Takes the lines outside any section, and those of the profile. Unless the profile is required, a file's only section serves for it. */
+function linePairs(text: string, source: string, profile: string, isRequired: boolean): [string, unknown][] {
   const [outside = '', ...rest] = text.split(/^[ \t]*\[(?:profile )?([^\]\n]*)\]/m);
-  const at = rest.length === 2 ? 0 : rest.findIndex((piece, place) => place % 2 === 0 && piece.trim() === profile);
+  const named = rest.findIndex((piece, place) => place % 2 === 0 && piece.trim() === profile);
+  if (isRequired && named === -1 && rest.length > 0)
+    throw invalidSetting(`AWS_PROFILE names a profile that ${source} lacks; profiles in ~/.aws/config are not read`);
+  const at = rest.length === 2 ? 0 : named;
   const lines = `${outside}\n${at === -1 ? '' : rest[at + 1]}`;
   const pairs = lines.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=[ \t]*["']?([^\s"']*)/gm);
   return [...pairs].map(([, name = '', value]) => [name, value]);
 }
 
 /** Reads Amazon's credentials file, lines such as `AWS_ACCESS_KEY_ID=...`, or the JSON that Amazon's tools print. */
-export function parseCredentials(text: string, source: string, profile: string): Credentials {
-  const pairs = text.trimStart().startsWith('{') ? jsonPairs(text, source) : linePairs(text, profile);
+export function parseCredentials(text: string, source: string, profile: string, isRequired = false): Credentials {
+  const pairs = text.trimStart().startsWith('{')
+    ? jsonPairs(text, source)
+    : linePairs(text, source, profile, isRequired);
   const fields = new Map(pairs.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
   const token = fields.get('sessiontoken') ?? fields.get('token');
   return checkedCredentials(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
 }
 
-function fromFile(file: string, env: Environment): CredentialSource {
+/** `isOwn` marks the file of Quorate's own setting. An AWS_PROFILE that was set for other programs must not make that file unusable. */
+function fromFile(file: string, env: Environment, isOwn = false): CredentialSource {
   const profile = env['AWS_PROFILE'] || 'default';
-  return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile);
+  const isRequired = !isOwn && Boolean(env['AWS_PROFILE']);
+  return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile, isRequired);
+}
+
+const KEY_VARIABLE = /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)$/;
+const SOURCE_VARIABLE =
+  /^AWS_(?:ACCESS_KEY_ID|PROFILE|SHARED_CREDENTIALS_FILE|WEB_IDENTITY_TOKEN_FILE|CONTAINER_CREDENTIALS_FULL_URI)$/;
+
+/** Fills the environment's gaps from an env file. If the environment names credentials, the file's are left out: a key would outrank a role. */
+export function withFileVariables(env: Environment, variables: Environment = {}): Environment {
+  const hasSource = Object.keys(env).some((name) => SOURCE_VARIABLE.test(name) && env[name]);
+  const isOutranked = (name: string): boolean =>
+    Boolean(env[name]) ||
+    (hasSource && (KEY_VARIABLE.test(name) || (SOURCE_VARIABLE.test(name) && name !== 'AWS_PROFILE')));
+  return { ...env, ...Object.fromEntries(Object.entries(variables).filter(([name]) => !isOutranked(name))) };
 }
 
 /** Returns the file of Amazon's tools, which is the last resort. */
@@ -73,7 +93,7 @@ export function credentialSource(s3: S3Settings, env: Environment): CredentialSo
     throw invalidSetting('give S3 either an access key or a credentials file, not both');
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
-  if (file) return fromFile(file, env);
+  if (file) return fromFile(file, env, s3.credentialsFile !== undefined);
   if (!hasKey && !hasVariables) return undefined;
   const credentials = hasKey
     ? checkedCredentials('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)

@@ -21,12 +21,16 @@ interface Grant {
   readonly expiration: string | undefined;
 }
 
-type Fetch = () => Promise<Grant>;
+type Fetch = (ca: string | undefined) => Promise<Grant>;
 
 /** Returns undefined unless the variables name a role. Nothing is asked before the first use. */
-export function roleCredentials(env: Environment, dateMs: () => number = Date.now): CredentialSource | undefined {
+export function roleCredentials(
+  env: Environment,
+  ca?: string,
+  dateMs: () => number = Date.now,
+): CredentialSource | undefined {
   const fetch = webIdentity(env) ?? container(env);
-  return fetch && renewing(fetch, dateMs);
+  return fetch && renewing(() => fetch(ca), dateMs);
 }
 
 function addressIn(env: Environment, variable: string): URL | undefined {
@@ -44,7 +48,7 @@ function webIdentity(env: Environment): Fetch | undefined {
   const url = addressIn(env, 'AWS_ENDPOINT_URL_STS') ?? addressIn(env, 'AWS_ENDPOINT_URL');
   if (url === undefined)
     throw invalidSetting('a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com');
-  return async () => {
+  return async (ca) => {
     const form = new URLSearchParams({
       Action: 'AssumeRoleWithWebIdentity',
       Version: '2011-06-15',
@@ -54,7 +58,7 @@ function webIdentity(env: Environment): Fetch | undefined {
       WebIdentityToken: (await readSettingFile('web identity token file', file)).trim(),
     });
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };
-    const xml = await ask({ method: 'POST', url, headers, body: Buffer.from(form.toString()) });
+    const xml = await ask({ method: 'POST', url, headers, body: Buffer.from(form.toString()) }, ca);
     const [id, secret, token] = ['AccessKeyId', 'SecretAccessKey', 'SessionToken'].map((name) => element(xml, name));
     const credentials = checkedCredentials(`the response of ${url.origin}`, id, secret, token);
     return { credentials, expiration: element(xml, 'Expiration') };
@@ -70,21 +74,30 @@ function container(env: Environment): Fetch | undefined {
     );
   }
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
-  return async () => {
+  return async (ca) => {
     const token = (file ? await readSettingFile('authorization token file', file) : given)?.trim();
-    const json = await ask({ method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined });
+    const json = await ask({ method: 'GET', url, headers: token ? { authorization: token } : {}, body: undefined }, ca);
     const credentials = parseCredentials(json, `the response of ${url.origin}`, 'default');
     return { credentials, expiration: /"Expiration"\s*:\s*"([^"]*)"/.exec(json)?.[1] };
   };
 }
 
-async function ask(request: Pick<HttpRequest, 'method' | 'url' | 'headers' | 'body'>): Promise<string> {
+async function ask(
+  request: Pick<HttpRequest, 'method' | 'url' | 'headers' | 'body'>,
+  ca: string | undefined,
+): Promise<string> {
   const failed = (problem: string): string => `${request.url.origin} gave no credentials: ${problem}`;
   const limits = { bytesMax: RESPONSE_BYTES_MAX, timeoutMs: TIMEOUT_MS, ca: undefined, signal: undefined };
-  const response = await send({ ...request, ...limits }).catch((error: unknown) => {
-    const { code, message } = error as NodeJS.ErrnoException;
-    throw new BucketError('unavailable', failed(code ?? message));
-  });
+  const response = await send({ ...request, ...limits })
+    .catch((error: NodeJS.ErrnoException) => {
+      // The service may have a public certificate, or share the bucket's private CA, as MinIO's does.
+      if (ca === undefined || !/CERT|UNABLE_TO_/.test(error.code ?? '')) throw error;
+      return send({ ...request, ...limits, ca });
+    })
+    .catch((error: unknown) => {
+      const { code, message } = error as NodeJS.ErrnoException;
+      throw new BucketError('unavailable', failed(code ?? message));
+    });
   if (response.status === 200) return response.body?.toString() ?? '';
   const { kind, code = '' } = failureOf(response);
   const isPassing = kind === 'unavailable' || code === 'Throttling' || code === 'IDPCommunicationError';
@@ -92,7 +105,7 @@ async function ask(request: Pick<HttpRequest, 'method' | 'url' | 'headers' | 'bo
 }
 
 /** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
-function renewing(fetch: Fetch, dateMs: () => number): CredentialSource {
+function renewing(fetch: () => Promise<Grant>, dateMs: () => number): CredentialSource {
   let held: { readonly credentials: Credentials; readonly expiresMs: number } | undefined;
   let dueMs = 0;
   let running: Promise<Credentials> | undefined;

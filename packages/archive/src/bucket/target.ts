@@ -14,6 +14,8 @@ export interface S3Settings {
   readonly credentialsFile?: string | undefined;
   /** File with the certificate authorities of the endpoint, in place of the system's. */
   readonly caFile?: string | undefined;
+  /** Amazon's variables from an env file. */
+  readonly variables?: Environment | undefined;
 }
 
 export interface BackupTarget {

@@ -20,6 +20,11 @@ export interface BackupConfig {
   readonly backupS3CredentialsFile: string | undefined;
 }
 
+export interface AwsVariables {
+  /** Amazon's variables in the env file and the settings file. @internal */
+  readonly awsVariables?: Readonly<Record<string, string>>;
+}
+
 const DAY_MS = 86_400_000;
 const shorter = duration(60_000, 3_650 * DAY_MS);
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
@@ -89,7 +94,7 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
 };
 
 /** Maps the settings to the option `backup` of open(). Returns undefined without QUORATE_BACKUP_URL. */
-export function backupOptions(config: Partial<BackupConfig>): BackupOptions | undefined {
+export function backupOptions(config: Partial<BackupConfig> & AwsVariables): BackupOptions | undefined {
   if (config.backupUrl === undefined) return undefined;
   return {
     url: config.backupUrl,
@@ -103,6 +108,7 @@ export function backupOptions(config: Partial<BackupConfig>): BackupOptions | un
       secretAccessKey: config.backupS3SecretAccessKey,
       sessionToken: config.backupS3SessionToken,
       credentialsFile: config.backupS3CredentialsFile,
+      variables: config.awsVariables,
     }),
   };
 }

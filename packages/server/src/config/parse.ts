@@ -8,7 +8,7 @@
 
 import { messageOf } from '@quorate/api/common/errors';
 import { formatAddress, isUnspecified, parseAddress } from './address.js';
-import { checkBackupRelations } from './backup-settings.js';
+import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
 import {
@@ -134,7 +134,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   if (errors.length > 0) return { ok: false, errors, warnings };
   return {
     ok: true,
-    config: { ...(derived as Config), ...(unexpanded.length > 0 && { unexpanded }) },
+    config: { ...(derived as Config), ...awsVariablesIn(file), ...(unexpanded.length > 0 && { unexpanded }) },
     entries,
     warnings,
   };
@@ -165,7 +165,7 @@ export function parseSettings(
     const found = findValue(key, setting, sources, file, problems);
     return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors, problems.warnings)];
   });
-  return { ...problems, config: Object.fromEntries(values) as Partial<Config> };
+  return { ...problems, config: { ...(Object.fromEntries(values) as Partial<Config>), ...awsVariablesIn(file) } };
 }
 
 /**
@@ -202,6 +202,12 @@ interface ReadFile {
 /** The env file, and the settings file if there is one. */
 interface Files extends ReadFile {
   readonly overriding?: ReadFile;
+}
+
+function awsVariablesIn({ values, overriding }: Files): AwsVariables {
+  const found = [...values, ...(overriding?.values ?? [])].filter(([name]) => name.startsWith('AWS_'));
+  if (found.length === 0) return {};
+  return { awsVariables: Object.fromEntries(found.map(([name, { readings }]) => [name, readings.at(-1) ?? ''])) };
 }
 
 function readFiles(sources: ConfigSources, problems: Problems): Files {

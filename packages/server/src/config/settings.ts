@@ -4,7 +4,7 @@
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
-import { type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
+import { type AwsVariables, type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
 import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
@@ -38,7 +38,8 @@ export const JSON_BYTES_PER_BYTE_MAX = 6;
  * every default. A program that builds this object may leave out the optional fields, so a new setting must be optional.
  */
 export interface Config
-  extends TlsConfig,
+  extends AwsVariables,
+    TlsConfig,
     AuthConfig,
     Partial<BackupConfig>,
     Partial<CheckConfig>,
@@ -102,7 +103,7 @@ export type LogFormat = 'json' | 'text';
 
 const logLevels = choice<LogLevel>('trace', 'debug', 'info', 'warn', 'error', 'fatal', 'silent');
 
-export type SettingKey = Exclude<keyof Config, 'unexpanded'>;
+export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'awsVariables'>;
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
   serverAddress: setting('SERVER_ADDRESS', address(0), 'host:port of the HTTP interface; port 0 takes a free one', {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { editDistance, nearest } from '@quorate/api/common/nearest';
 import * as fc from 'fast-check';
+import { backupOptions } from '../../src/config/backup-settings.js';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';
 import { parseEnvFile } from '../../src/config/env-file.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';
@@ -37,6 +38,13 @@ function parse({ flags = {}, env = {}, file = SEED_FILE, members = {} }: Given =
 function parseWith(env: Record<string, string>, files: Record<string, string> = {}): ConfigResult {
   return parseConfig({ flags: {}, env, readFile: (path) => (path === '.env' ? SEED_FILE : files[path]) });
 }
+
+test("Amazon's variables in the env file reach the backup", () => {
+  const result = parse({
+    file: `${SEED_FILE}QUORATE_BACKUP_URL=s3://b\nQUORATE_BACKUP_KEY_FILE=none\nAWS_PROFILE="kv" # ours\n`,
+  });
+  assert.deepEqual(result.ok && backupOptions(result.config)?.s3?.variables, { AWS_PROFILE: 'kv' });
+});
 
 test('a secret comes from its file as written, without the end of the line, and is never printed', () => {
   const env = { QUORATE_ROOT_PASSWORD_FILE: 'root', QUORATE_JOIN_TOKEN_FILE: 'token' };
@@ -76,7 +84,13 @@ test('what a failed template leaves of a protecting setting is named', () => {
   const fromFile = parseWith({ QUORATE_ROOT_PASSWORD_FILE: 'root' }, { root: '{{ my password }}' });
   assert.ok(fromFile.ok && fromFile.config.unexpanded === undefined);
   assert.match(fromFile.warnings.join(), /that text is the secret/);
-  for (const text of ['$(openssl rand -hex 16)', '`cat secret`', '$K8S_ROOT_PASSWORD', '{{ root_password }}']) {
+  for (const text of [
+    '$(openssl rand -hex 16)',
+    '`cat secret`',
+    '$K8S_ROOT_PASSWORD',
+    '$root_password',
+    '{{ root_password }}',
+  ]) {
     const result = parseWith({ QUORATE_ROOT_PASSWORD: text });
     assert.deepEqual(result.ok && result.config.unexpanded, ['QUORATE_ROOT_PASSWORD']);
     assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD .*nothing has expanded/);

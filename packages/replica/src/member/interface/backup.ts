@@ -27,6 +27,8 @@ export interface BackupS3Options {
   readonly sessionToken?: string;
   /** File with the credentials, which is read again when it changes. */
   readonly credentialsFile?: string;
+  /** Amazon's variables from a server's env file. @internal */
+  readonly variables?: Readonly<Record<string, string>>;
 }
 
 /** The state of the backup as one member knows it. Dates are milliseconds since 1970, and are undefined while unknown. */
