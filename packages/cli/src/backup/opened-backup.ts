@@ -78,7 +78,7 @@ async function sizeOf(file: string): Promise<number> {
   const found = await stat(file);
   if (found.isFile()) return found.size;
   const why = found.isDirectory()
-    ? 'is a directory, and not a data directory of etcd, which holds member/snap/db'
+    ? 'is a directory, and not a data directory of etcd, which holds member/snap/db. A data directory of Quorate needs no restore: see docs/operating/growing.md'
     : 'is not a regular file: save the backup to one first, because it is read twice';
   throw new CliFailure(EXIT.failed, `${file} ${why}`);
 }

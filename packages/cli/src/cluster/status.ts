@@ -1,6 +1,6 @@
 /** `quorate status`: shows the status that each member reports, and which members do not answer. */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
-import { backupProblems, backupSummary } from '@quorate/server/common/backup-problems';
+import { backupProblems, backupSummary, isFirstStart } from '@quorate/server/common/backup-problems';
 import { checkProblems } from '@quorate/server/common/check-problems';
 import { memberIdText } from '@quorate/server/common/member-id';
 import { printable } from '@quorate/server/common/printable';
@@ -149,7 +149,10 @@ function remarkOf({ title, remedy }: Problem): string {
 function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const views = viewsOf(rows);
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
-  const remarks = [...alarmProblems(views, nameOf), ...backupProblems(views)].map(remarkOf);
+  const remarks = [
+    ...alarmProblems(views, nameOf),
+    ...backupProblems(views).filter((problem) => !isFirstStart(problem)),
+  ].map(remarkOf);
   const check = latestCheck(rows);
   if (check !== undefined) remarks.push(...checkProblems(check).map(remarkOf));
   for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
@@ -164,7 +167,8 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     .map(
       ({ name }) =>
         `${name} has no join address, so it could not return after the loss of its disk: list all members in its SERVICE_RAFT_JOIN_ADDR`,
-    );
+    )
+    .concat(backupProblems(viewsOf(rows)).filter(isFirstStart).map(remarkOf));
 }
 
 /** The check that the most advanced member knows. A lone member's last check is of a cluster that no longer exists. */

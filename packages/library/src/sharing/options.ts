@@ -65,7 +65,11 @@ export function compareWithHost(options: OpenOptions, host: Greeting): void {
   const own = greetingOf(options);
   if (own.name !== host.name) {
     const [owner, given] = [host.name, own.name].map((name) => JSON.stringify(name));
-    throw unusable(new Error(`it belongs to member ${owner}, and cannot be opened as ${given}`));
+    throw unusable(
+      new Error(
+        `it belongs to member ${owner}, and cannot be opened as ${given}: give every process the same option name`,
+      ),
+    );
   }
   const differences = [...COMPARED, 'backupUrl' as const]
     .filter((option) => own[option] !== host[option])

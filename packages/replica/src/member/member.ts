@@ -111,9 +111,10 @@ async function openIn(
       { disk: folder.disk, platform: nodePlatform, clock: systemClock, random: systemRandom, trace },
     );
   const addresses = listen === undefined ? [] : [listen, ...alsoListen];
+  const hasFixedPort = peer !== undefined && listen === peer.listen;
   const { identity, peers, recovered, isListed } = await withRepair(
     { ...settings, disk: folder.disk, transport, trace },
-    () => start(booting(), { ...settings, folder, transport, listen: addresses, readBackup }),
+    () => start(booting(), { ...settings, folder, transport, listen: addresses, hasFixedPort, readBackup }),
   );
   // Write the guard only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
   guardFromEtcd(folder.path);
@@ -147,7 +148,7 @@ async function backupStarter({ backup, trace }: MemberSettings, dir: string): Pr
   return backup && (await (await import('./upload/open.js')).prepareBackup(backup, dir, trace !== undefined));
 }
 
-function beginningOf({ join, beforeBootstrap, cluster }: MemberSettings): Beginning {
+function beginningOf({ join, cluster }: MemberSettings): Beginning {
   if (cluster !== undefined) return { kind: 'listed', list: () => bootstrapList(cluster) };
-  return { kind: (join ?? beforeBootstrap) === undefined ? 'found' : 'ask' };
+  return { kind: join === undefined ? 'found' : 'ask' };
 }

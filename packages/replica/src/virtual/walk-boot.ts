@@ -3,7 +3,7 @@ import type { Booted } from '../core/boot/boot.js';
 import type { BootAnswer, Booting, BootStep } from '../core/boot/boot-steps.js';
 
 /** Simulated members boot without `restores`, so they never read a backup. */
-export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' | 'read-backup' }>;
+export type WaitingStep = Exclude<BootStep, { readonly kind: 'breathe' | 'before-bootstrap' | 'read-backup' }>;
 
 /**
  * Runs the boot sequence. `carryOut` must execute each step and then call next() with the step's result.
@@ -17,7 +17,8 @@ export function walkBoot(
 ): void {
   const next = (answer?: BootAnswer): void => {
     let step = booting.next(answer);
-    while (step.done !== true && step.value.kind === 'breathe') step = booting.next(undefined);
+    while (step.done !== true && (step.value.kind === 'breathe' || step.value.kind === 'before-bootstrap'))
+      step = booting.next(undefined);
     if (step.done === true) booted(step.value);
     else carryOut(step.value as WaitingStep, next);
   };

@@ -56,6 +56,22 @@ describe('a member that joins', () => {
     });
   });
 
+  it('bootstraps no second cluster as a first member that has lost its disk, also from a list of one', async () => {
+    const listen = `127.0.0.1:${(await freePorts(1))[0]}`;
+    const alone = { name: 'a', peer: { listen } };
+    const first = await start(alone);
+    const join: OpenOptions['join'] = (request) => first.cluster.join(request);
+    for (const name of ['b', 'c']) await (await start({ name, join })).ready();
+    await first.close();
+    const cluster: StaticCluster = {
+      token: 't',
+      state: 'new',
+      members: [{ name: 'a', peerUrls: [`http://${listen}`] }],
+    };
+    for (const options of [alone, { ...alone, cluster }])
+      await assert.rejects(start(options), { message: /a running cluster dials this peer address.*option join/ });
+  });
+
   it('bootstraps a cluster if `join` returns nothing and no cluster knows the member', async () => {
     const member = await start({ join: answering(undefined) });
     await member.ready();

@@ -22,6 +22,11 @@ export function backupProblems(views: readonly View[]): readonly Problem[] {
   return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
 }
 
+/** Whether a problem only says that `if-empty` found no backup. A sound cluster says so after its first start. */
+export function isFirstStart({ remedy }: Problem): boolean {
+  return remedy.startsWith('nothing was restored');
+}
+
 /** Describes the backup in one line, as the leader knows it if possible. Returns undefined if no member has backup settings. */
 export function backupSummary(views: readonly View[]): string | undefined {
   const backup = views.find(({ role }) => role === 'leader')?.backup ?? views.find((view) => view.backup)?.backup;

@@ -137,6 +137,11 @@ export class HttpApi implements RequestHandler {
     this.#newcomer = newcomer;
   }
 
+  /** Marks this server as about to bootstrap a cluster alone. Other empty members then wait to join it, and bootstrap none of their own. */
+  leaveNoCluster(): void {
+    this.#phase = 'starting';
+  }
+
   /** Begins the shutdown: `/readyz` starts to fail, so that load balancers send no new requests. Other requests are still served. */
   beginStop(): void {
     this.#stopping = true;

@@ -31,8 +31,6 @@ export interface JoinOptions {
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
   readonly onBootstrap?: (founders: readonly Cofounder[]) => void;
-  /** Called before the cluster is created, if other members have responded and a majority is known to be empty. */
-  readonly onEmptyMajority?: () => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
@@ -113,7 +111,6 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
     if (verdict.kind === 'go' && !isHeld) {
       const { founders, isDoubtful = false } = verdict.value;
       if (isDoubtful) log.warn({ addresses, reasons }, LONE_FOUNDING);
-      else if (founders !== undefined || answers.some(({ kind }) => kind === 'empty')) options.onEmptyMajority?.();
       if (founders === undefined) return { found: 'alone' };
       options.onBootstrap?.(founders);
       return { found: together(founders) };

@@ -188,7 +188,8 @@ export class MemberWatch {
   #lookAtAddresses({ members }: MemberStatus): void {
     for (const { id, name, peerAddress } of members) {
       const former = this.#addresses.get(id);
-      if (former === undefined || former === peerAddress) continue;
+      // An embedded store has no peer address until it is first served.
+      if (!former || former === peerAddress) continue;
       const about = { name, id: memberIdText(id), from: former, to: peerAddress };
       this.#log.warn({ ...about, advice: COPIED }, 'a member has moved');
     }

@@ -135,9 +135,21 @@ function bootstrapMembers(
   return expect === undefined ? undefined : foundersOf(raftStoreDir, member.cluster.status().id);
 }
 
+const REMINDER_MS = 2_000;
+const AWAITS_DATA =
+  "waiting for the leader's snapshot, which it sends after a check that its data equals the other members'. Both take longer " +
+  'with more data; `quorate status` shows a check that has failed';
+
 function announceReady(member: Member, secured: Promise<void>, log: Log): void {
   const startedAtMs = performance.now();
-  Promise.all([member.ready(), secured]).then(
+  const reminder = setInterval(() => {
+    const { leaderId, appliedIndex } = member.cluster.status();
+    if (leaderId === 0 || appliedIndex > 0) return;
+    log.info({ leaderId }, AWAITS_DATA);
+    clearInterval(reminder);
+  }, REMINDER_MS).unref();
+  const ready = member.ready().finally(() => clearInterval(reminder));
+  Promise.all([ready, secured]).then(
     () => {
       const { id, role, leaderId } = member.cluster.status();
       log.info({ id, role, leaderId, afterMs: Math.round(performance.now() - startedAtMs) }, 'ready');

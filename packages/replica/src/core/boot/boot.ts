@@ -126,6 +126,12 @@ function* initialise(seams: BootSeams, { identity, batch, restored }: Membership
 
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
+const RENAME_ADVICE =
+  "start it under that name (SERVICE_RAFT_NODE_ID, quorate-etcd's --name, or the option name), or restore with --name to choose another";
+/** The name of a member that `open()` was given no name for. */
+const DEFAULT_NAME = 'default';
+const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
+
 const ETCD_DATA =
   "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
   'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
@@ -164,8 +170,11 @@ function* claimDirectory(name: string, { disk, platform, random }: BootSeams): B
     return identity;
   }
   if (present.name !== name) {
+    const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
     const [owner, given] = [present.name, name].map((one) => JSON.stringify(one));
-    throw new StartRefused(`the data directory belongs to member ${owner}, it cannot be started as ${given}`);
+    throw new StartRefused(
+      `the data directory belongs to member ${owner}, it cannot be started as ${given}: ${advice}`,
+    );
   }
   return present;
 }
@@ -241,6 +250,7 @@ function* found(
     const record = { id, ...self, instance, promoteWhenCaughtUp: false };
     if (hasBackup) return yield* restoring.restore(founder, [record], viewOfNewcomer(0, id));
   }
+  yield { kind: 'before-bootstrap', isAlone: true };
   return { identity: founder, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
 }
 

@@ -196,8 +196,14 @@ export interface OpenOptions extends Partial<Tuning> {
    * added this member, and open() fails.
    */
   readonly join?: (request: JoinRequest) => Promise<JoinResult | NewCluster | undefined>;
-  /** Awaited before the member creates a cluster. `findCaller` listens for a cluster that dials this member's peer address. @internal */
-  readonly beforeBootstrap?: (findCaller: () => Promise<{ readonly clusterId: number } | undefined>) => Promise<void>;
+  /**
+   * Awaited before the member creates an empty cluster. If it does so alone, `findCaller` listens for a cluster that dials it.
+   * By default, open() fails if there is one. @internal
+   */
+  readonly beforeBootstrap?: (
+    findCaller: () => Promise<{ readonly clusterId: number } | undefined>,
+    isAlone: boolean,
+  ) => Promise<void>;
   /**
    * Returns the current addresses of the cluster's members. Called periodically while this member has no leader.
    * Needed when two members change address at the same time, because neither can then notify the other.

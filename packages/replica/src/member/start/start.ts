@@ -15,6 +15,7 @@ import type {
   Consulted,
   Question,
 } from '../../core/boot/boot-steps.js';
+import { StartRefused } from '../../core/boot/boot-steps.js';
 import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
 import type { OpenOptions } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';
@@ -29,6 +30,8 @@ export interface StartOptions extends Pick<OpenOptions, 'join' | 'beforeBootstra
   readonly transport: Transport;
   /** Addresses at which this member listens for others. */
   readonly listen: readonly string[];
+  /** False without a peer port, or if the system chose the port. No cluster can then know this member from an earlier start. */
+  readonly hasFixedPort: boolean;
   /** Performs the step `read-backup`. Absent unless the member restores. */
   readonly readBackup?: ((isWhole: boolean) => Promise<BackupAnswer>) | undefined;
 }
@@ -56,14 +59,18 @@ function carriedOut(step: BootStep, options: StartOptions, listener: StartListen
 }
 
 async function carryOut(step: BootStep, options: StartOptions, listener: StartListener): Promise<BootAnswer> {
-  const { join, beforeBootstrap, signal } = options;
+  const { join, beforeBootstrap = refuseIfDialled, signal } = options;
   switch (step.kind) {
     case 'join':
-      return await until(signal, 'rejected', async () => {
-        const answer = checkedAnswer(join === undefined ? { found: 'alone' } : await join(step.request));
-        if (answer.kind === 'found') await beforeBootstrap?.(() => listener.caller(CALLER_MS));
-        return answer;
-      });
+      return await until(signal, 'rejected', async () => checkedAnswer(await join?.(step.request)));
+    case 'before-bootstrap': {
+      // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only the dials of the
+      // others show that the cluster exists.
+      const findCaller = async (): Promise<Caller | undefined> =>
+        step.isAlone && options.hasFixedPort ? await listener.caller(CALLER_MS) : undefined;
+      await until(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
+      break;
+    }
     case 'await-caller':
       return await until(signal, 'rejected', () => listener.caller(step.forMs));
     case 'consult':
@@ -82,6 +89,14 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
       break;
   }
   return undefined;
+}
+
+async function refuseIfDialled(findCaller: () => Promise<Caller | undefined>): Promise<void> {
+  if ((await findCaller()) === undefined) return;
+  throw new StartRefused(
+    'the data directory is empty, but a running cluster dials this peer address, so this member bootstraps no second one. ' +
+      'To join that cluster, open the member with the option join. To begin anew, stop that cluster first',
+  );
 }
 
 async function ask(
@@ -110,7 +125,11 @@ class StartListener {
   readonly #transport: Transport;
   #listener: QueryListener | undefined;
   #view: Uint8Array = new Uint8Array(0);
+  #openedMs = 0;
   #called: (caller: Caller) => void = () => {};
+  readonly #caller = new Promise<Caller>((resolve) => {
+    this.#called = resolve;
+  });
 
   constructor(addresses: readonly string[], transport: Transport) {
     this.#addresses = addresses;
@@ -123,13 +142,11 @@ class StartListener {
     await this.#listen();
   }
 
-  /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
+  /** Resolves with a peer that attempts a handshake, or with undefined once the listener has been open for `forMs`. */
   async caller(forMs: number): Promise<Caller | undefined> {
-    const called = new Promise<Caller>((resolve) => {
-      this.#called = resolve;
-    });
     await this.#listen();
-    return await Promise.race([called, sleep(forMs).then(() => undefined)]);
+    const leftMs = Math.max(0, this.#openedMs + forMs - performance.now());
+    return await Promise.race([this.#caller, sleep(leftMs).then(() => undefined)]);
   }
 
   /** Resolves when the ports are free again. */
@@ -149,5 +166,6 @@ class StartListener {
     );
     this.#listener = listener;
     for (const address of this.#addresses) await listener.listen(parseAddress(address));
+    this.#openedMs = performance.now();
   }
 }

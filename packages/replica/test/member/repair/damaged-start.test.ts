@@ -201,7 +201,7 @@ describe('a member with damaged files', () => {
       const booting = (): ReturnType<typeof boot> => boot({ ...options, beginning: { kind: 'found' } }, seams);
       try {
         const booted = await withRepair({ ...settings, dir: at, disk, transport, trace: noTrace }, () =>
-          start(booting(), { folder: {} as OpenDirectory, transport, listen: [] }),
+          start(booting(), { folder: {} as OpenDirectory, transport, listen: [], hasFixedPort: false }),
         );
         return booted.identity.memberId;
       } catch (error) {

@@ -92,12 +92,11 @@ export async function openMember(
   const { calls: security } = tls;
   const found = mayBootstrapAlone(config);
   const onBootstrap = (members: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, members);
-  let isMajorityEmpty = false;
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     if (request.formerId === undefined) api.enterNoCluster(request);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
-    const plan = { found, expect, onBootstrap, readBackup, onEmptyMajority: () => void (isMajorityEmpty = true) };
+    const plan = { found, expect, onBootstrap, readBackup };
     return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
@@ -115,9 +114,10 @@ export async function openMember(
     found,
     stopsForRepair: true,
     join: addresses.length > 0 ? join : undefined,
-    ...(modules.offersSample !== true && {
-      beforeBootstrap: beforeBootstrap(config, log, signal, () => isMajorityEmpty),
-    }),
+    beforeBootstrap:
+      modules.offersSample === true
+        ? async () => {}
+        : beforeBootstrap(config, { api, log, signal, hasEtcdFlags: etcdOptions !== undefined }),
     locate: (clusterId) => locateMembers(addresses, clusterId, { security, token }),
     ...(tls.members && { tls: tls.members.options }),
     // Advertise https URLs only if TLS is mandatory. Where TLS is optional, some clients may not support it, and https URLs in the member
