@@ -1,6 +1,6 @@
-/** The manual's example cluster with TLS and users, in a shell that runs the manual's commands. Only the ports differ. */
+/** The manual's example cluster, in a shell that runs the manual's commands. Only the ports differ. */
 import assert from 'node:assert/strict';
-import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
+import { type ChildProcessWithoutNullStreams, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,6 +12,8 @@ import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;
 export const WITH_SHELL = { skip: process.platform === 'win32' };
+/** Whether the shell gets a mount namespace, in which it can make a small disk. */
+export const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
 const BLOCK = /```sh\n([^`]+)```/g;
 const END = 'the commands have ended with';
 
@@ -60,14 +62,21 @@ export class ExampleCluster {
       writeFileSync(path.join(bin, name), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
     const env = { ...STEADY_ENV, QUORATE_ENDPOINTS: this.#endpoint(0), PATH: `${bin}:${process.env['PATH']}` };
     // The shell leads a process group, so that one signal ends the members too.
-    this.#shell = spawn('bash', ['-o', 'pipefail'], { cwd: this.folder, env, detached: true });
+    const [shell = '', ...words] = [...(MAY_MOUNT ? ['unshare', '-rm'] : []), 'bash', '-o', 'pipefail'];
+    this.#shell = spawn(shell, words, { cwd: this.folder, env, detached: true });
     this.#shell.stdout.on('data', (text) => (this.#output += text));
   }
 
-  /** Writes the settings and the certificates. start() starts the members. */
-  static async create(t: TestContext, program: readonly string[] = shortLived('quorate')): Promise<ExampleCluster> {
-    const cluster = new ExampleCluster(await freePorts(6), program);
+  /** Opens the shell in an empty directory. */
+  static async empty(t: TestContext, program: readonly string[] = shortLived('quorate')): Promise<ExampleCluster> {
+    const cluster = new ExampleCluster(await freePorts(8), program);
     t.after(() => cluster.#stop());
+    return cluster;
+  }
+
+  /** Writes the settings and the certificates for TLS and users. start() starts the members. */
+  static async create(t: TestContext, program?: readonly string[]): Promise<ExampleCluster> {
+    const cluster = await ExampleCluster.empty(t, program);
     const security = new Page('security');
     await cluster.run(new Page('deploying').commands('The example cluster', 1));
     for (const step of [1, 2]) await cluster.run(security.commands('Start a secure cluster', step));
@@ -83,10 +92,10 @@ export class ExampleCluster {
   /** Runs commands, and returns their output. Fails at the first command that fails, unless `mayFail` is set. */
   async run(commands: string, { mayFail = false } = {}): Promise<string> {
     const local = commands
-      .replace('$((8887 + n))', `$(echo ${this.#ports.slice(0, 3).join()} | cut -d, -f$n)`)
-      .replace('$((21000 + n))', `$(echo ${this.#ports.slice(3).join()} | cut -d, -f$n)`)
-      .replace(/\b88(?:88|89|90)\b/g, (port) => String(this.#ports[Number(port) - 8888]))
-      .replace(/\b2100([123])\b/g, (_, n: string) => String(this.#ports[2 + Number(n)]));
+      .replace('$((8887 + n))', `$(echo ${this.#ports.slice(0, 4).join()} | cut -d, -f$n)`)
+      .replace('$((21000 + n))', `$(echo ${this.#ports.slice(4).join()} | cut -d, -f$n)`)
+      .replace(/\b88(?:88|89|90|91)\b/g, (port) => String(this.#ports[Number(port) - 8888]))
+      .replace(/\b2100([1234])\b/g, (_, n: string) => String(this.#ports[3 + Number(n)]));
     this.#output = '';
     this.#shell.stdin.write(`failed=0; trap 'failed=$?' ERR\n{\n${local}\n} 2>&1 </dev/null\necho "${END} $failed."\n`);
     const ended = new RegExp(`^([^]*)${END} (\\d+)\\.`);
@@ -97,7 +106,8 @@ export class ExampleCluster {
 
   /** Runs a command in this process, which is cheaper, at the member with the given index. */
   ask(at: number, ...words: readonly string[]): Promise<Ran> {
-    return quorate([...words, '-e', this.#endpoint(at)], { QUORATE_TLS_DIR: path.join(this.folder, 'certificates') });
+    const dir = path.join(this.folder, 'certificates');
+    return quorate([...words, '-e', this.#endpoint(at)], existsSync(dir) ? { QUORATE_TLS_DIR: dir } : {});
   }
 
   until<Result>(what: string, isMet: () => Promise<Result | false | undefined> | Result | false | undefined) {
@@ -111,8 +121,8 @@ export class ExampleCluster {
       const { members, remarks } = JSON.parse(out) as Status;
       const isSound = ({ role, backup }: Status['members'][number]): boolean =>
         role === 'follower' || (role === 'leader' && (!backup || (backup.state === 'ok' && backup.pendingMs === 0)));
-      // A first start with `if-empty` keeps its warning for an hour.
-      return members.filter(isSound).length === 3 && remarks.every((one) => one.includes('nothing was restored'));
+      this.#output = remarks.join('\n');
+      return members.filter(isSound).length === 3 && remarks.length === 0;
     });
   }
 
