@@ -1,9 +1,6 @@
 # Everything that is done with this repository. Each target installs and builds what it needs first, and nothing twice.
 SHELL := /bin/bash
-NPM_STAMP := node_modules/.quorate-installed
-MANIFESTS := package.json package-lock.json $(wildcard packages/*/package.json)
-BIN := node_modules/.bin
-GENERATED := $(patsubst %,packages/proto/src/%.generated.ts,common/tables messages/messages messages/services)
+TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
 .PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
@@ -11,8 +8,8 @@ SERVE := node packages/server/dist/programs/quorate.js serve
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
 
-cluster: build ## start three members on this machine; Ctrl-C stops them
-	@node tools/dist/cluster.js .env1 .env2 .env3
+cluster: ## start three members on this machine; Ctrl-C stops them
+	@exec $(TASK) start
 
 run1: build-in-turn ## start the first member (.env1), which bootstraps the cluster
 	@exec $(SERVE) --env-file .env1
@@ -25,8 +22,8 @@ run3: build-in-turn ## start the third member (.env3)
 
 run-test: test ## the same as `make test`
 
-test: check ## check, then run the first tier of tests, which needs no other program; the last line counts them
-	@node tools/dist/run-tests.js $(TEST_FILES)
+test: ## check, then run the first tier of tests, which needs no other program; the last line counts them
+	@$(TASK) test $(TEST_FILES)
 
 test-all: test ## `make test`, then `make test-rest`
 	@$(MAKE) --no-print-directory test-rest
@@ -49,29 +46,25 @@ test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and b
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients
 
-check: build ## formatting, lint and the repository's own rules
-	@$(BIN)/biome ci --colors=off .
-	@$(BIN)/oxlint --type-aware --deny-warnings
-	@node tools/dist/check.js
-	@node tools/dist/reference/main.js --check
+check: ## formatting, lint and the repository's own rules
+	@$(TASK) check
 
 reference: build ## generate the references in docs/ and the API report from the code
 	@node tools/dist/reference/main.js
 
-format: $(NPM_STAMP) ## format every file
-	@$(BIN)/biome check --write .
+format: ## format every file
+	@$(TASK) install
+	@node_modules/.bin/biome check --write .
 
-build: $(NPM_STAMP) $(GENERATED) ## compile everything that changed
-	@$(BIN)/tsc -b
-	@node tools/dist/bundle.js
+build: ## compile everything that changed
+	@$(TASK) build
 
 # The members may be started at the same time, and two installs at once would leave node_modules broken.
 build-in-turn:
 	@$(if $(shell command -v flock),flock Makefile) $(MAKE) --no-print-directory build
 
-package: build ## make the archive that `npm install` takes, and print its path
-	@node tools/dist/assemble.js
-	@node tools/dist/pack.js
+package: ## make the archive that `npm install` takes, and print its path
+	@$(TASK) package
 
 image: build ## make both container images without a container engine, and print their paths; NODE=path names the Node.js in them
 	@$(or $(NODE),node) tools/dist/image.js
@@ -102,15 +95,4 @@ mutants: build ## plant bugs in copies of the code, check that each is still fou
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay docs/internals/mutants.md --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules $(GENERATED) tools/dist bench/dist bench/results node1 node2 node3
-
-# With a pattern, make knows that one run of the generator writes all files.
-$(GENERATED:.ts=.%): $(NPM_STAMP) $(wildcard packages/proto/api/*.proto packages/proto/generator/*.ts)
-	@$(BIN)/tsc -b packages/proto/generator
-	@node packages/proto/dist/generator/main.js
-
-# npm would warn that a library of the tests asks for Node.js 22, although it works on 20.
-$(NPM_STAMP): $(MANIFESTS)
-	@node -e 'const [a, b] = process.versions.node.split(".").map(Number); if (a < 20 || a === 21 || (a === 20 && b < 19) || (a === 22 && b < 2)) { console.error("Quorate needs Node.js 20.19 or a later 20, or 22.2 or anything newer; this is " + process.version); process.exit(1); }'
-	npm ci --no-fund --no-audit --ignore-scripts --loglevel=error
-	@touch $@
+	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist bench/dist bench/results node1 node2 node3

@@ -1,5 +1,5 @@
 /**
- * Implements `make cluster`, which runs one local member per env file until Ctrl-C is pressed.
+ * Implements `npm start` and `make cluster`, which run one local member per env file until Ctrl-C is pressed.
  *
  * Each line of output begins with the member's name. If a member dies, the others go on, and this program prints the command that starts
  * the member again. Each member has its own process group, so Ctrl-C reaches only this program. The program then stops the members
@@ -15,7 +15,12 @@ import { fileURLToPath } from 'node:url';
 import { parseEnv } from 'node:util';
 
 const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
-const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
+const QUORATE = 'packages/server/dist/programs/quorate.js';
+const ENV_FILES = process.argv.length > 2 ? process.argv.slice(2) : ['.env1', '.env2', '.env3'];
+/** Windows has no signal that asks a process to stop. There the members stay in this console, and get its Ctrl-C themselves. */
+const IS_WINDOWS = process.platform === 'win32';
+/** Milliseconds in which a second signal is ignored. One Ctrl-C arrives twice: from the terminal, and forwarded by npm. */
+const ECHO_MS = 500;
 /** Milliseconds to wait for a graceful stop before killing the members. */
 const STOP_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
@@ -57,7 +62,7 @@ function start(envFile: string, index: number): Running {
   const name = settings['SERVICE_RAFT_NODE_ID'] ?? envFile;
   const child = spawn(process.execPath, [QUORATE, 'serve', '--env-file', envFile, '--quorate-log-format', 'text'], {
     cwd: ROOT,
-    detached: true,
+    detached: !IS_WINDOWS,
     stdio: ['ignore', 'pipe', 'pipe'],
   });
   const prefix = paint(COLOURS[index % COLOURS.length] ?? 37, `${name} |`);
@@ -69,7 +74,7 @@ function start(envFile: string, index: number): Running {
     running.isUp = false;
     if (stopping.signal.aborted) return;
     say(`${prefix} ${paint(31, `ended (${signal ?? `exit code ${code}`})`)}; the others go on.`);
-    say(`${prefix} bring it back from another terminal: make run${index + 1}`);
+    say(`${prefix} bring it back from another terminal: node ${QUORATE} serve --env-file ${envFile}`);
     if (members.every((member) => !member.isUp)) process.exit(1);
   });
   return running;
@@ -137,35 +142,35 @@ function greeting(leader: string): string {
     `  ${curl} ${scheme}://${second}/key/a`,
     `  ${curl} -X DELETE ${scheme}://${second}/key/a`,
     '',
-    `  node packages/server/dist/programs/quorate.js status --endpoint ${first}`,
+    `  node ${QUORATE} status --endpoint ${first}`,
     `  ${curl} ${scheme}://${first}/metrics`,
     '',
-    `Kill one (kill -9 ${members[0]?.process.pid ?? ''} is ${members[0]?.name ?? ''}) and go on; bring it back with make run1, run2 or run3.`,
+    `Kill one (${IS_WINDOWS ? 'taskkill /f /pid' : 'kill -9'} ${members[0]?.process.pid ?? ''} is ${members[0]?.name ?? ''}) and go on; the command that brings it back then appears here.`,
     'Ctrl-C stops all of them.',
     '',
   ].join('\n');
 }
 
+function onStopSignal(listener: () => void): void {
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, listener);
+}
+
 async function stop(): Promise<void> {
-  if (stopping.signal.aborted) {
-    for (const member of members) if (member.isUp) member.process.kill('SIGKILL');
-    return;
-  }
+  if (stopping.signal.aborted) return;
   stopping.abort();
   const up = members.filter((member) => member.isUp);
   const ended = up.map((member) => new Promise((resolve) => member.process.once('exit', resolve)));
-  for (const member of up) member.process.kill('SIGTERM');
-  const timer = setTimeout(() => {
+  if (!IS_WINDOWS) for (const member of up) member.process.kill('SIGTERM');
+  const kill = (): void => {
     for (const member of up) member.process.kill('SIGKILL');
-  }, STOP_TIMEOUT_MS);
+  };
+  setTimeout(kill, STOP_TIMEOUT_MS);
+  setTimeout(() => onStopSignal(kill), ECHO_MS);
   await Promise.all(ended);
-  clearTimeout(timer);
   say('all members have stopped');
   process.exit(0);
 }
 
-const members = process.argv.slice(2).map(start);
-process.on('SIGINT', () => void stop());
-process.on('SIGTERM', () => void stop());
-process.on('SIGHUP', () => void stop());
+const members = ENV_FILES.map(start);
+onStopSignal(() => void stop());
 await announce();

@@ -1,5 +1,5 @@
 /** Builds the npm package tarball and prints its path. An argument names the directory that assemble.ts was given. */
-import { execFileSync } from 'node:child_process';
+import { execFileSync, execSync } from 'node:child_process';
 import { copyFileSync, cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -37,13 +37,12 @@ try {
   cpSync(path.join(OUTPUT, 'dist'), path.join(folder, 'dist'), { recursive: true });
   const archives = path.join(OUTPUT, 'archives');
   mkdirSync(archives, { recursive: true });
-  const answer = execFileSync('npm', ['pack', '--json', '--pack-destination', archives], {
-    cwd: folder,
-    encoding: 'utf8',
-    shell: process.platform === 'win32',
-  });
-  const [archive] = Object.values(JSON.parse(answer) as Record<string, { readonly filename: string }>);
-  process.stdout.write(`${path.join(archives, archive?.filename ?? '')}\n`);
+  // npm is a batch file on Windows, which only a shell can start. The command names no path, because a shell would split it at a space.
+  const answer = execSync('npm pack --json', { cwd: folder, encoding: 'utf8' });
+  for (const { filename } of Object.values(JSON.parse(answer) as Record<string, { readonly filename: string }>)) {
+    copyFileSync(path.join(folder, filename), path.join(archives, filename));
+    process.stdout.write(`${path.join(archives, filename)}\n`);
+  }
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }

@@ -16,7 +16,6 @@ export function generatedFiles(): ReadonlyMap<string, string> {
   const texts = {
     'common/tables.generated.ts': writeTables(schema),
     'messages/messages.generated.ts': writeMessages(schema),
-    // Keep this file last: the Makefile checks only its time.
     'messages/services.generated.ts': writeServices(schema),
   };
   return new Map(

@@ -1,0 +1,51 @@
+/** The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They need only Node.js. */
+import { fileURLToPath } from 'node:url';
+import { compile, generate, install, node } from './steps.mjs';
+
+function build() {
+  install();
+  compile('.');
+}
+
+function check() {
+  build();
+  node('node_modules/@biomejs/biome/bin/biome', 'ci', '--colors=off', '.');
+  node('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
+  node('tools/dist/check.js');
+  node('tools/dist/reference/main.js', '--check');
+}
+
+/** @type {Readonly<Record<string, () => void | Promise<void>>>} */
+const TASKS = {
+  install,
+  generate,
+  build,
+  check,
+  // The cluster and the test runner are imported, so that they get this process's signals and remaining arguments.
+  async start() {
+    build();
+    await import('../dist/cluster.js');
+  },
+  async test() {
+    check();
+    await import('../dist/run-tests.js');
+  },
+  package() {
+    build();
+    node('tools/dist/assemble.js');
+    node('tools/dist/pack.js');
+  },
+  // npm runs this task after it has installed the dependencies, as in an install from a git URL.
+  prepare() {
+    compile('tools');
+    node('tools/dist/assemble.js');
+  },
+};
+
+const [name = ''] = process.argv.splice(2, 1);
+if (!Object.hasOwn(TASKS, name)) {
+  console.error(`name one of these tasks: ${Object.keys(TASKS).join(', ')}`);
+  process.exit(2);
+}
+process.chdir(fileURLToPath(new URL('../..', import.meta.url)));
+await TASKS[name]?.();
