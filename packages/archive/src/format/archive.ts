@@ -107,15 +107,25 @@ export class Archive {
     return seal(this.#sealer, name, encodeDone(name, record));
   }
 
-  put(file: SealedFile, signal?: AbortSignal): Promise<void> {
-    return this.bucket.put(file.name, file.bytes, signal);
+  /**
+   * Every write goes through here. A put may be stored although its response is lost, and a bucket that locks its files then refuses the
+   * repetition as an overwrite. Services have different codes for that, so any refusal counts as a success if the same bytes are there.
+   */
+  async put({ name, bytes }: Pick<SealedFile, 'name' | 'bytes'>, signal?: AbortSignal): Promise<void> {
+    try {
+      await this.bucket.put(name, bytes, signal);
+    } catch (error) {
+      if (!(error instanceof BucketError) || error.kind !== 'denied') throw error;
+      const stored = await this.bucket.get(name, bytes.length, signal).catch(() => undefined);
+      if (stored === undefined || Buffer.compare(stored, bytes) !== 0) throw error;
+    }
   }
 
   /** Writes a timeline's record unless it exists, and returns the record that the bucket holds. */
   async ensureTimeline(record: TimelineRecord, signal?: AbortSignal): Promise<TimelineRecord> {
     const stored = await this.readTimeline(record.id, signal);
     if (stored !== undefined) return stored;
-    await this.bucket.put(timelineName(record.id), encodeTimeline(record), signal);
+    await this.put({ name: timelineName(record.id), bytes: encodeTimeline(record) }, signal);
     return record;
   }
 

@@ -8,7 +8,7 @@ import { type FullRef, type Suspicion, suspicionName } from './names.js';
 const END = /\/end-(\d{16})-(\d{1,15})-([0-9a-f]{16})$/;
 const LEFT = /\/left-([0-9a-f]{16})$/;
 const BRANCH = /\/branch-([0-9a-f]{16})-(\d{1,16})$/;
-const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})$/;
+const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})(?:-(\d{1,16}))?$/;
 const UNPROVEN = /\/unproven-(\d{1,16})$/;
 const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
@@ -34,6 +34,17 @@ export function isEvidence({ fromMs }: ClockNote, timelineStartMs: number): bool
   return fromMs >= timelineStartMs;
 }
 
+/** States that `index` was restored as the latest moment, while the timeline ended at `lastIndex`. */
+export interface RestoreNote {
+  readonly index: number;
+  readonly lastIndex: number;
+  /** Id of the cluster that the restore made. A copy for staging and a later real restore may begin at the same index. */
+  readonly clusterId: number;
+}
+
+/** The `clusterId` of a note of release 0.7.0, which names no cluster. */
+export const ANY_CLUSTER = 0;
+
 export interface Notes {
   /** In the order of their indexes. */
   readonly ends: readonly EndNote[];
@@ -41,8 +52,7 @@ export interface Notes {
   readonly unchosen: readonly string[];
   /** For each proposed child, this timeline's last index in the bucket at that time. */
   readonly branches: ReadonlyMap<string, number>;
-  /** For each index that was restored as the latest moment, this timeline's last index in the bucket at that time. */
-  readonly restores: ReadonlyMap<number, number>;
+  readonly restores: readonly RestoreNote[];
   readonly clocks: readonly ClockNote[];
   /** Names of the log files and fulls that a rehearsal has found damaged. */
   readonly bad: readonly string[];
@@ -55,6 +65,10 @@ function notesFolder(timeline: string): string {
   return `${timeline}/_notes/`;
 }
 
+function putNote(archive: Archive, name: string, signal: AbortSignal | undefined): Promise<void> {
+  return archive.put({ name, bytes: CONTENT }, signal);
+}
+
 function endName(timeline: string, { index, keepMs, writer }: EndNote): string {
   return `${notesFolder(timeline)}end-${String(index).padStart(16, '0')}-${Math.ceil(keepMs)}-${writer}`;
 }
@@ -63,7 +77,7 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
   const ends: EndNote[] = [];
   const unchosen: string[] = [];
   const branches = new Map<string, number>();
-  const restores = new Map<number, number>();
+  const restores: RestoreNote[] = [];
   const clocks: ClockNote[] = [];
   const bad: string[] = [];
   let unprovenIndex = 0;
@@ -74,8 +88,9 @@ export async function readNotes(archive: Archive, timeline: string, signal?: Abo
       unchosen.push(...(LEFT.exec(name)?.slice(1) ?? []));
       const [, child, lastIndex] = BRANCH.exec(name) ?? [];
       if (child !== undefined) branches.set(child, Number(lastIndex));
-      const [, restored, seen] = (RESTORED.exec(name) ?? []).map(Number);
-      if (restored !== undefined) restores.set(restored, Math.max(seen ?? 0, restores.get(restored) ?? 0));
+      const [, restored, seen, clusterId = ANY_CLUSTER] = RESTORED.exec(name) ?? [];
+      if (restored !== undefined)
+        restores.push({ index: Number(restored), lastIndex: Number(seen), clusterId: Number(clusterId) });
       const [, file] = BAD.exec(name) ?? [];
       if (file !== undefined) bad.push(`${timeline}/${file.replace('_', '/')}`);
       const [, fromMs, untilMs] = CLOCK.exec(name) ?? [];
@@ -92,7 +107,7 @@ export function longestKeepMs(ends: readonly EndNote[]): number {
 }
 
 export function noteEnd(archive: Archive, timeline: string, note: EndNote, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(endName(timeline, note), CONTENT, signal);
+  return putNote(archive, endName(timeline, note), signal);
 }
 
 export function deleteEnd(archive: Archive, timeline: string, note: EndNote, signal?: AbortSignal): Promise<void> {
@@ -100,11 +115,11 @@ export function deleteEnd(archive: Archive, timeline: string, note: EndNote, sig
 }
 
 export function noteUnchosen(archive: Archive, parent: string, child: string, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(`${notesFolder(parent)}left-${child}`, CONTENT, signal);
+  return putNote(archive, `${notesFolder(parent)}left-${child}`, signal);
 }
 
 export function noteUnproven(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(`${notesFolder(timeline)}unproven-${index}`, CONTENT, signal);
+  return putNote(archive, `${notesFolder(timeline)}unproven-${index}`, signal);
 }
 
 export function noteBranch(
@@ -114,17 +129,11 @@ export function noteBranch(
   lastIndex: number,
   signal?: AbortSignal,
 ): Promise<void> {
-  return archive.bucket.put(`${notesFolder(parent)}branch-${child}-${lastIndex}`, CONTENT, signal);
+  return putNote(archive, `${notesFolder(parent)}branch-${child}-${lastIndex}`, signal);
 }
 
-export function noteRestored(
-  archive: Archive,
-  timeline: string,
-  index: number,
-  lastIndex: number,
-  signal?: AbortSignal,
-): Promise<void> {
-  return archive.bucket.put(`${notesFolder(timeline)}restored-${index}-${lastIndex}`, CONTENT, signal);
+export function noteRestored(archive: Archive, id: string, note: RestoreNote, signal?: AbortSignal): Promise<void> {
+  return putNote(archive, `${notesFolder(id)}restored-${note.index}-${note.lastIndex}-${note.clusterId}`, signal);
 }
 
 /** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */
@@ -134,7 +143,7 @@ export function noteSuspicion(
   suspicion: Suspicion,
   signal?: AbortSignal,
 ): Promise<void> {
-  return archive.bucket.put(suspicionName(full, suspicion), CONTENT, signal);
+  return putNote(archive, suspicionName(full, suspicion), signal);
 }
 
 /** `file` is the name of a log file, a full, or a file of a full. */
@@ -144,7 +153,7 @@ function badName(file: string): string {
 }
 
 export function noteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(badName(file), CONTENT, signal);
+  return putNote(archive, badName(file), signal);
 }
 
 export function deleteBad(archive: Archive, file: string, signal?: AbortSignal): Promise<void> {
@@ -152,5 +161,5 @@ export function deleteBad(archive: Archive, file: string, signal?: AbortSignal):
 }
 
 export function noteClock(archive: Archive, timeline: string, note: ClockNote, signal?: AbortSignal): Promise<void> {
-  return archive.bucket.put(`${notesFolder(timeline)}clock-${note.fromMs}-${note.untilMs}`, CONTENT, signal);
+  return putNote(archive, `${notesFolder(timeline)}clock-${note.fromMs}-${note.untilMs}`, signal);
 }

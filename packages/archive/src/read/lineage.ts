@@ -2,6 +2,7 @@
 import { ArchiveError, fileError } from '../common/errors.js';
 import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
+import { ANY_CLUSTER } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
 import { type Full, isContradicted, isDisputed, isFinished } from './fulls.js';
@@ -144,8 +145,11 @@ export function missedWrites(catalog: Catalog, record: TimelineRecord): string |
 function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
   const branch = record?.parent;
   const parent = catalog.timelines.find(({ id }) => id === branch?.timeline);
-  const seen = branch && parent?.notes.restores.get(branch.index);
-  if (parent === undefined || seen === undefined) return undefined;
+  const restores = (parent?.notes.restores ?? []).filter(
+    ({ index, clusterId }) => index === branch?.index && [ANY_CLUSTER, record?.clusterId].includes(clusterId),
+  );
+  if (parent === undefined || restores.length === 0) return undefined;
+  const seen = Math.max(...restores.map(({ lastIndex }) => lastIndex));
   const last = Math.max(parent.lastIndex, branch?.lastIndex ?? 0, parent.notes.ends.at(-1)?.index ?? 0);
   if (last <= seen) return undefined;
   const entries = `entries ${seen + 1} to ${last} of timeline ${parent.id}`;

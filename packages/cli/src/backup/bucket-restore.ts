@@ -67,7 +67,7 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
         });
       }
       const isMove = made !== undefined && target.kind === 'latest';
-      const found = isMove ? await noteLatest(archive, read) : [];
+      const found = isMove ? await noteLatest(archive, read, made.clusterId) : [];
       if (isMove && (await isGrowing(archive, read, config.backupIntervalMs))) found.push(ALIVE);
       return { rebuilt: read, report: renewed, ids: made, risks: found };
     }),

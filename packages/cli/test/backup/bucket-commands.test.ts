@@ -1,7 +1,16 @@
 /** Tests `quorate backup` on the directory that an embedded member has backed up to. */
 import assert from 'node:assert/strict';
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
@@ -367,7 +376,7 @@ it('notes a restore at an empty start too, and tells of no writes if the old clu
   await site.fill();
   await site.member('new', ({ kv }) => kv.put('b', '1'), { restore: 'required' });
   const names = readdirSync(site.bucket, { recursive: true, encoding: 'utf8' });
-  assert.equal(names.filter((name) => /restored-(\d+)-\1$/.test(name)).length, 1);
+  assert.equal(names.filter((name) => /restored-(\d+)-\1-\d+$/.test(name)).length, 1);
   assert.doesNotMatch((await site.run('restore --latest --dry-run')).err, LACKS);
 });
 
@@ -377,4 +386,37 @@ it('warns if a restore of the latest moment cannot leave its note', async (t) =>
   t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new Error('read-only')));
   const { code, err } = await site.run('restore --latest');
   assert.deepEqual([code, /could not be noted.*read-only.*make sure that it is stopped/.test(err)], [0, true]);
+});
+
+it('applies the note of a restore only to the cluster that it made, unless the note is of release 0.7.0', async (t) => {
+  const site = new Site(t);
+  const { revision } = await site.member('old', async ({ kv, cluster }) => {
+    // The leader logs the directory's generation before it saves it, so the next write is the last entry.
+    const saved = site.at('old/backup-place');
+    await waitUntil(() => existsSync(saved) && readFileSync(saved, 'utf8').includes('generation'), 'the generation');
+    const good = await kv.put('a', 'good');
+    await waitUntil(() => cluster.status().backup?.pendingMs === 0, 'the upload');
+    assert.equal((await site.run('restore --latest --data-dir', site.at('staging'))).code, 0);
+    await kv.put('a', 'bad');
+    return good;
+  });
+  await site.json(`restore --revision ${revision}`);
+  await site.member('new', ({ kv }) => kv.put('b', '1'));
+  assert.doesNotMatch((await site.run('restore --latest --dry-run')).err, LACKS);
+  const names = readdirSync(site.bucket, { recursive: true, encoding: 'utf8' });
+  const note = path.join(site.bucket, names.find((name) => name.includes('restored-')) ?? '');
+  renameSync(note, note.replace(/-\d+$/, ''));
+  assert.match((await site.run('restore --latest --dry-run')).err, LACKS);
+});
+
+it('prunes a bucket that takes no more files', async (t) => {
+  const site = new Site(t);
+  await site.fill();
+  await site.json('restore --revision 4');
+  await site.member('new', ({ kv }) => kv.put('b', '1'));
+  t.mock.method(DirectoryBucket.prototype, 'put', () => Promise.reject(new Error('no space')));
+  const laterMs = Date.now() + 30 * 86_400_000;
+  t.mock.method(Date, 'now', () => laterMs);
+  await site.json('prune');
+  assert.equal((await site.json<Listing>('list')).timelines.length, 1);
 });

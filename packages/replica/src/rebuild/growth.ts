@@ -29,9 +29,10 @@ export async function isGrowing(
  * Leaves the note by which the new cluster notices the old one's later writes. A failure gives a warning and no error, because a restore
  * must work with credentials that may only read.
  */
-export async function noteLatest(archive: Archive, { timeline, moment, lastIndex }: Rebuilt): Promise<string[]> {
+export async function noteLatest(archive: Archive, latest: Rebuilt, newClusterId: number): Promise<string[]> {
+  const note = { index: latest.moment.index, lastIndex: latest.lastIndex, clusterId: newClusterId };
   try {
-    await noteRestored(archive, timeline, moment.index, lastIndex, AbortSignal.timeout(NOTE_MS_MAX));
+    await noteRestored(archive, latest.timeline, note, AbortSignal.timeout(NOTE_MS_MAX));
     return [];
   } catch (error) {
     return [

@@ -12,6 +12,7 @@ import { parseTimelineName, TIMELINES_FOLDER } from '@quorate/archive/format/nam
 import type { BackupAnswer } from '../core/boot/boot-steps.js';
 import { QuorateError } from '../member/interface/api.js';
 import type { BackupOptions } from '../member/interface/backup.js';
+import { randomId } from '../member/interface/data-directory.js';
 import type { Tracer } from '../seams/index.js';
 import { isGrowing, noteLatest } from './growth.js';
 import { renew } from './new-cluster.js';
@@ -80,8 +81,12 @@ export class LatestBackup {
       );
     }
     const report = await renew(rebuilt);
-    const advice = [report.advice, ...rebuilt.warnings, ...(await noteLatest(archive, rebuilt))].join('; ');
-    return { kind: 'rebuilt', state: rebuilt.state, clusterId: rebuilt.clusterId, report: { ...report, advice } };
+    const newClusterId = randomId();
+    const advice = [report.advice, ...rebuilt.warnings, ...(await noteLatest(archive, rebuilt, newClusterId))].join(
+      '; ',
+    );
+    const { state, clusterId } = rebuilt;
+    return { kind: 'rebuilt', state, clusterId, newClusterId, report: { ...report, advice } };
   }
 
   #report(reason: string): void {

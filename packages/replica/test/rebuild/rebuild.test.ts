@@ -67,6 +67,19 @@ describe('rebuild', () => {
     assert.match(await warningsAt(3), /a file that cannot be read/);
   });
 
+  for (const kind of ['denied', 'unavailable'] as const)
+    it(`restores a revision, and warns, if the next file is ${kind}`, async () => {
+      const history = await History.begin();
+      await history.log(put('a', '1'));
+      const next = await history.log(put('a', '2'));
+      await history.log(put('a', '3'));
+      bucketOf(history).intercept = async (_operation, name, perform) =>
+        name === next ? Promise.reject(new BucketError(kind, 'no')) : perform();
+      const rebuilt = await rebuild(history.archive, at(2), { restoresUsers: true });
+      assert.equal(contentOf(rebuilt), 'a=1');
+      assert.match(rebuilt.warnings.join(), /a file that cannot be read/);
+    });
+
   it('expires a lease only where the log does, however old the backup is', async () => {
     const history = await History.begin();
     await history.log(grant(1n), put('held', 'x', 1n));

@@ -41,6 +41,8 @@ export interface RecoveredBackup {
   readonly state: StateMachine;
   /** Id of the cluster that wrote the backup. */
   readonly clusterId: number;
+  /** Id of the cluster to make, which the restore's note in the bucket names. */
+  readonly newClusterId: number;
   readonly report: TraceEvents['restored'];
 }
 

@@ -8,7 +8,7 @@
  *
  * Reading a bucket can take long. After every wait the boot therefore starts over, and looks for a cluster again.
  */
-import type { PeerAddress, Random, Tracer } from '../../seams/index.js';
+import type { PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
 import { memberIdText } from '../common/member-id.js';
 import type { RecordedMember } from '../members/directory.js';
@@ -24,7 +24,6 @@ const FORMER_QUESTIONS = 2;
 const FORMER_TIMEOUT_MS = 5_000;
 
 export interface RestoringSeams extends Pick<DirectorySeams, 'platform'> {
-  readonly random: Random;
   readonly trace: Tracer;
 }
 
@@ -60,7 +59,7 @@ export class Restoring {
     }
     const answer = (yield { kind: 'read-backup', isWhole: true }) as BackupAnswer;
     if (answer.kind !== 'rebuilt') return undefined;
-    const { platform, random, trace } = this.#seams;
+    const { platform, trace } = this.#seams;
     const former = formerOf(answer);
     const living = yield* this.#askFormer(former, own, 0);
     if (living !== undefined) {
@@ -72,10 +71,9 @@ export class Restoring {
       return undefined;
     }
     const state = restoredState(platform, answer.state, members, 0);
-    const clusterId = 1 + random.stream('restoring').integer(Number.MAX_SAFE_INTEGER - 1);
     const isListed = own.clusterId !== 0;
     return {
-      identity: { ...identity, clusterId },
+      identity: { ...identity, clusterId: answer.newClusterId },
       batch: undefined,
       peers: [],
       isListed,

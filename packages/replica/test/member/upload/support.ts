@@ -31,6 +31,8 @@ export interface Setup {
   readonly limits?: Partial<UploadLimits>;
   /** The files of a bucket that another cluster uses too. */
   readonly files?: Map<string, Uint8Array>;
+  /** True if members remember the last upload across restarts, as real ones do in their data directories. */
+  readonly remembers?: boolean;
 }
 
 /** A member's backup settings. */
@@ -39,6 +41,7 @@ interface Own {
   keys: readonly BackupKey[];
   bucket: MemoryBucket;
   limits?: Partial<UploadLimits>;
+  seen?: object | undefined;
 }
 
 export class BackedUpCluster {
@@ -49,12 +52,17 @@ export class BackedUpCluster {
   readonly #limits: Partial<UploadLimits>;
   readonly #own = new Map<VirtualMember, Own>();
 
-  constructor({ size = 1, settings = {}, limits = {}, files }: Setup = {}) {
+  constructor({ size = 1, settings = {}, limits = {}, files, remembers }: Setup = {}) {
     this.cluster = new VirtualCluster(size, settings);
     this.bucket = new MemoryBucket(files);
     this.#limits = limits;
     for (const member of this.cluster.members) {
-      this.#own.set(member, { destination: 'memory:', keys: [], bucket: this.bucket });
+      this.#own.set(member, {
+        destination: 'memory:',
+        keys: [],
+        bucket: this.bucket,
+        seen: remembers ? {} : undefined,
+      });
       member.onStart = () => this.#attach(member);
       this.#attach(member);
     }
@@ -148,7 +156,8 @@ export class BackedUpCluster {
   }
 
   #attach(member: VirtualMember): void {
-    const { destination, keys, bucket, limits } = this.#own.get(member) as Own;
+    const { destination, keys, bucket, limits, seen } = this.#own.get(member) as Own;
+    const note = seen && { placeNote: { seen, write: async (more: object) => void Object.assign(seen, more) } };
     const { driver, seams, id, settings } = member;
     assert.ok(driver && seams);
     const { clusterVersionMax = VERSIONS.highest } = settings;
@@ -164,7 +173,7 @@ export class BackedUpCluster {
     member.companion =
       destination === undefined
         ? undefined
-        : new ContinuousBackup({ ...options, destination }, { ...seams, archive, trace }, driver);
+        : new ContinuousBackup({ ...options, destination }, { ...seams, ...note, archive, trace }, driver);
   }
 }
 
