@@ -10,6 +10,7 @@ export { claimsIn } from './adapters/disk/directory-claim.js';
 export { DirectoryInUse, lockDirectory } from './adapters/disk/directory-lock.js';
 export { makeFolder } from './adapters/disk/make-directory.js';
 export { holdByKernel, isHeldByKernel, SOCKET_PATH_BYTES_MAX } from './adapters/system/kernel-lock.js';
+export { operatingSystem } from './adapters/system/operating-system.js';
 export { PasswordsBusyError } from './adapters/system/password-queue.js';
 export { BCRYPT_COSTS, hashPassword, isPassword, LOCKED_HASH } from './adapters/system/passwords.js';
 export { nodePlatform } from './adapters/system/platform.js';

@@ -1,11 +1,12 @@
 /** The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller asks for it. */
 import type { Store } from '@quorate/api';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { DirectoryInUse } from '@quorate/replica/machine';
+import { DirectoryInUse, operatingSystem } from '@quorate/replica/machine';
 import { checks, unusable } from '@quorate/replica/starting';
 import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
+const SERVER_ADVICE = '; run a server and use connect(), or choose another directory';
 
 /**
  * Opens a member on a data directory: `open({ dir: './data' })`. If the directory is empty, the member creates a single-member cluster,
@@ -27,7 +28,8 @@ export async function open(options: ClusterOptions & { readonly shared?: boolean
     return await openAlone(own);
   } catch (error) {
     const { cause } = error as Error;
-    throw cause instanceof DirectoryInUse ? unusable(cause, SHARING_ADVICE) : error;
+    if (!(cause instanceof DirectoryInUse)) throw error;
+    throw unusable(cause, operatingSystem().hasSocketFiles ? SHARING_ADVICE : SERVER_ADVICE);
   }
 }
 

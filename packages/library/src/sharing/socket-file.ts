@@ -8,7 +8,7 @@
  */
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
-import { makeFolder, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
+import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
 import { invalidArgument, unusable } from '@quorate/replica/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common/shared-socket';
 
@@ -30,11 +30,12 @@ export class SocketFile {
   }
 
   /** Creates the data directory if necessary. `dir` must be absolute. */
-  static async of(dir: string, platform: string = process.platform): Promise<SocketFile> {
+  static async of(dir: string, platform?: string): Promise<SocketFile> {
+    const { hasSocketFiles, hasProc } = operatingSystem(platform);
     // Windows has named pipes instead. Node.js cannot stop another user from taking the name of a pipe while no host runs.
-    if (platform === 'win32') throw invalidArgument('shared does not work on Windows: run a server, and use connect()');
+    if (!hasSocketFiles) throw invalidArgument('shared does not work on Windows: run a server, and use connect()');
     const bytes = Buffer.byteLength(dir);
-    if (bytes > DIR_BYTES_MAX && platform !== 'linux') {
+    if (bytes > DIR_BYTES_MAX && !hasProc) {
       throw invalidArgument(
         `with shared, the absolute path of dir may have ${DIR_BYTES_MAX} bytes on this system, not ${bytes}: pass a symbolic link to ${dir}`,
       );

@@ -7,6 +7,7 @@
  */
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
+import { operatingSystem } from '@quorate/replica/machine';
 
 /** Maximum bytes of buffered lines. */
 export const WAITING_BYTES_MAX: number = 1024 * 1024;
@@ -178,7 +179,7 @@ const STANDARD_ERROR = 2;
 export function standardError(): LineTarget {
   const isTerminal = isatty(STANDARD_ERROR);
   const isStream = isTerminal || isPipeOrSocket();
-  if (process.platform === 'win32' || !isStream) return { fd: STANDARD_ERROR, blocks: true };
+  if (!operatingSystem().hasNonBlockingOutput || !isStream) return { fd: STANDARD_ERROR, blocks: true };
   const own = openAgain(isTerminal);
   if (own !== undefined) return { fd: own, blocks: false };
   // Accessing process.stderr makes Node.js switch a pipe or socket to non-blocking mode. A terminal stays in blocking mode.
@@ -195,7 +196,7 @@ function isPipeOrSocket(): boolean {
 
 /** Reopens standard error as non-blocking, without affecting other processes on the same terminal or pipe. Returns undefined on failure. */
 function openAgain(isTerminal: boolean): number | undefined {
-  const path = process.platform === 'linux' ? `/proc/self/fd/${STANDARD_ERROR}` : isTerminal ? '/dev/tty' : undefined;
+  const path = operatingSystem().hasProc ? `/proc/self/fd/${STANDARD_ERROR}` : isTerminal ? '/dev/tty' : undefined;
   if (path === undefined) return undefined;
   try {
     return openSync(path, constants.O_WRONLY | constants.O_NONBLOCK | constants.O_NOCTTY);

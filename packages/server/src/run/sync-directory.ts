@@ -1,9 +1,10 @@
 /** Makes the creation, renaming and deletion of a directory's files durable. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
+import { operatingSystem } from '@quorate/replica/machine';
 
 export function syncDirectory(dir: string): void {
   // Windows cannot open a directory.
-  if (process.platform === 'win32') return;
+  if (!operatingSystem().syncsDirectories) return;
   const handle = openSync(dir, 'r');
   try {
     fsyncSync(handle);

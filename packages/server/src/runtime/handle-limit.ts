@@ -1,5 +1,6 @@
 /** Keeps connections from using up all file descriptors, because a member that cannot open a new log file has to stop. */
 import { readFileSync } from 'node:fs';
+import { operatingSystem } from '@quorate/replica/machine';
 
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
 const KEPT_HANDLES = 256;
@@ -12,13 +13,17 @@ export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));
 }
 
+/** The limit from a process report. It is read once, because a report blocks while it looks up the host name of every open socket. */
+let reported: number | undefined;
+
 /** Returns this process's limit on open files, or Infinity if there is no limit. */
 export function handleLimit(): number {
+  if (!operatingSystem().limitsOpenFiles) return Infinity;
   try {
     // Try /proc first, because reading this file is much faster than calling process.report.
     return Number(/^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'latin1'))?.[1] ?? Infinity);
   } catch {
-    return reportedLimit();
+    return (reported ??= reportedLimit());
   }
 }
 

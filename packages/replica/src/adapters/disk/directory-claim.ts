@@ -12,6 +12,7 @@ import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'n
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { isHeldByKernel } from '../system/kernel-lock.js';
+import { operatingSystem } from '../system/operating-system.js';
 
 export interface Claim {
   readonly pid: number;
@@ -137,7 +138,7 @@ export function removeClaim(folder: string, name: string): void {
 
 function isLocal(folder: string): boolean {
   try {
-    return process.platform === 'linux' && LOCAL_FILE_SYSTEMS.has(statfsSync(folder).type);
+    return operatingSystem().hasContainers && LOCAL_FILE_SYSTEMS.has(statfsSync(folder).type);
   } catch {
     return false;
   }

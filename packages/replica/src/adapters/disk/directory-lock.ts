@@ -18,6 +18,7 @@ import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
 import { nodeLoop } from '../system/event-loop.js';
 import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
+import { operatingSystem } from '../system/operating-system.js';
 import { later } from '../system/timers.js';
 import { WakefulClock } from '../system/wakeful-clock.js';
 import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
@@ -56,6 +57,8 @@ export class DirectoryInUse extends DiskError {
 
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
+/** Share of `stillMs` after which a wait is explained. A live owner has renewed its lock file by then. */
+const SILENT_SHARE = 0.2;
 /**
  * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
  * together can both fail to get the lock.
@@ -190,13 +193,26 @@ class ClaimedDirectory implements DirectoryLock {
    */
   async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
     const takeover = new Takeover(former, names, stillMs, performance.now());
+    let explainAtMs = performance.now() + stillMs * SILENT_SHARE;
     for (;;) {
       const seen = takeover.look(performance.now());
       if (seen === 'over') return;
       if (seen !== undefined)
         throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#claim), this.#claim, false);
+      if (performance.now() >= explainAtMs) {
+        explainAtMs = Infinity;
+        for (const name of names) this.#explainWait(name, stillMs);
+      }
       await pause(Math.min(LOOK_MS, stillMs));
     }
+  }
+
+  #explainWait(name: string, stillMs: number): void {
+    const { pid, host = 'an unknown host' } = readClaim(this.#folder, name, this.#claim);
+    const reason = `the process with pid ${pid} on ${host} did not close it, and may still run on another machine`;
+    process.emitWarning(`waiting ${stillMs / 1000} s for ${this.#folder}: ${reason} (this is ${this.#claim.host})`, {
+      code: 'QUORATE_DIRECTORY',
+    });
   }
 }
 
@@ -227,7 +243,7 @@ function refusal(folder: string, { pid, startTime, host }: Claim, own: Claim, ma
  * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
  */
 function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
-  if (process.platform !== 'linux') return undefined;
+  if (!operatingSystem().hasContainers) return undefined;
   try {
     const watcher = watch(folder, { persistent: false }, (event, file) => {
       if (event === 'rename' && file === name) changed();

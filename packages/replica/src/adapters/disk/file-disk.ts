@@ -23,6 +23,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import type { Disk, DiskDone } from '../../seams/index.js';
+import { isFileManagerFile, operatingSystem } from '../system/operating-system.js';
 import { systemClock } from '../system/system.js';
 import { next, soon } from '../system/timers.js';
 import { beginBlockingWrite, endBlockingWrite } from './blocking-writes.js';
@@ -63,8 +64,9 @@ export interface DiskWaiting {
  * Flags for open() that make every write durable without a separate sync call. This cuts the latency of a small write by about a fifth.
  * Used only on Linux: elsewhere, O_DSYNC is missing or weaker than fdatasync.
  */
-const SYNCED_WRITES: number | undefined =
-  process.platform === 'linux' ? constants.O_RDWR | constants.O_DSYNC : undefined;
+const SYNCED_WRITES: number | undefined = operatingSystem().hasSyncedWrites
+  ? constants.O_RDWR | constants.O_DSYNC
+  : undefined;
 
 export class FileDisk implements Disk {
   readonly watch: DiskWatch = new DiskWatch(systemClock);
@@ -110,7 +112,9 @@ export class FileDisk implements Disk {
 
   list(directory: string): readonly string[] {
     try {
-      return readdirSync(this.#path(directory)).toSorted();
+      return readdirSync(this.#path(directory))
+        .filter((name) => !isFileManagerFile(name))
+        .toSorted();
     } catch (error) {
       const failure = toDiskError('list', directory, error);
       if (failure.code === 'not-found') return [];
@@ -232,7 +236,7 @@ export class FileDisk implements Disk {
   #syncWhole(operation: string, path: string, done: DiskDone): void {
     this.#run(operation, [path], done, (finished) => {
       // Skip the sync on Windows, which cannot open directories. Windows file systems make directory changes durable without a sync.
-      if (process.platform === 'win32') {
+      if (!operatingSystem().syncsDirectories) {
         soon(finished, null);
         return;
       }

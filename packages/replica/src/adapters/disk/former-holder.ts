@@ -8,6 +8,7 @@ import { constants, readdirSync, renameSync, statSync, writeFileSync } from 'nod
 import { copyFile, open, rename, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { ForeignClaims } from '../../core/ownership/takeover.js';
+import { operatingSystem } from '../system/operating-system.js';
 import { removeClaim, TAKEN_SUFFIX, takenIn } from './directory-claim.js';
 
 const LOG_FOLDER = 'wal';
@@ -79,7 +80,7 @@ export class FormerHolders implements ForeignClaims {
       await confirm();
       await rename(copy, path);
       // Windows cannot sync directories and does not need to.
-      if (process.platform !== 'win32') await sync(log, 'r');
+      if (operatingSystem().syncsDirectories) await sync(log, 'r');
     }
     removeClaim(this.#folder, mark);
   }

@@ -8,6 +8,7 @@
  * full, files are removed at once: the log needs the space for its next segment.
  */
 import { close, fstat, ftruncate, open, unlink } from 'node:fs';
+import { operatingSystem } from '../system/operating-system.js';
 import { later } from '../system/timers.js';
 import type { FileCallback } from './file-writing.js';
 
@@ -22,7 +23,7 @@ export class GradualRemoval {
 
   remove(path: string, finished: FileCallback): void {
     // On Windows, a deleted file's name remains in use until the file is closed.
-    if (this.#isHasty || process.platform === 'win32') {
+    if (this.#isHasty || !operatingSystem().removesOpenFiles) {
       unlink(path, finished);
       return;
     }

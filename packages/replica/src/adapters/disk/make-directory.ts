@@ -7,6 +7,7 @@
  */
 import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
+import { operatingSystem } from '../system/operating-system.js';
 
 /** Creates the directory. On failure, rejects with an error that names the path and the cause. */
 export async function makeFolder(folder: string): Promise<void> {
@@ -46,7 +47,7 @@ async function makeOne(folder: string): Promise<void> {
  * do not allow syncing a directory.
  */
 async function syncNameOf(folder: string): Promise<void> {
-  if (process.platform === 'win32') return;
+  if (!operatingSystem().syncsDirectories) return;
   try {
     const above = await open(dirname(folder), 'r');
     try {

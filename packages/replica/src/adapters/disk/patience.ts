@@ -5,6 +5,7 @@
  * another program has it open. This is common, because virus scanners open every new file.
  */
 
+import { operatingSystem } from '../system/operating-system.js';
 import { later } from '../system/timers.js';
 import type { FileCallback } from './file-writing.js';
 
@@ -16,7 +17,7 @@ const PAUSE_STEP_MS = 10;
 const PAUSE_MS_MAX = 100;
 
 export function patiently(attempt: (done: FileCallback) => void, finished: FileCallback): void {
-  const passing = process.platform === 'win32' ? [...OUT_OF_HANDLES, ...IN_USE] : OUT_OF_HANDLES;
+  const passing = operatingSystem().removesOpenFiles ? OUT_OF_HANDLES : [...OUT_OF_HANDLES, ...IN_USE];
   const begunMs = performance.now();
   let pauseMs = 0;
   const run = (): void =>

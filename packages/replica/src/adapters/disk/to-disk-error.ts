@@ -19,11 +19,16 @@ export function toDiskError(operation: string, path: string, error: unknown, roo
   if (error instanceof DiskError) return error;
   const systemCode = (error as NodeJS.ErrnoException).code ?? '';
   const { message } = error as Error;
-  const isUnsupported = root !== '' && UNSUPPORTED.has(systemCode);
-  const detail = isUnsupported
-    ? `the file system of ${root} cannot keep a log, since it does not make data durable: use a directory on a local disk (${message})`
-    : message;
+  const detail = explained(message, systemCode, root);
   const disk = new DiskError(CODES[systemCode] ?? 'io', operation, path, detail);
   disk.cause = error;
   return disk;
+}
+
+function explained(message: string, systemCode: string, root: string): string {
+  if (systemCode === 'ERR_ACCESS_DENIED' && /\bf(?:data)?sync\b/.test(message)) {
+    return `a member must sync its files, which Node.js forbids under --permission: start without that flag, or run a server and use connect() (${message})`;
+  }
+  if (root === '' || !UNSUPPORTED.has(systemCode)) return message;
+  return `the file system of ${root} cannot keep a log, since it does not make data durable: use a directory on a local disk (${message})`;
 }

@@ -1,28 +1,33 @@
 /**
  * Implements locks that the kernel releases when the owning process or thread ends, even in a crash.
  *
- * Node.js has no file locks. On Linux the lock is a listening Unix socket: if a connection to it succeeds, the lock is
- * held. This also works across containers that share the directory. On other systems, a flag of open() locks the file.
+ * Node.js has no file locks, so each system needs its own substitute:
+ * - Linux: a listening Unix socket. If a connection to it succeeds, the lock is held. This also works across containers.
+ * - macOS and the BSDs: a file that is opened with O_EXLOCK.
+ * - Windows: a file that is simply kept open, which makes an exclusive open() by any other process fail. The holder's own open() must not
+ *   be exclusive: file watchers such as nodemon open every file of a project, and crash if they cannot.
  */
 import { chmodSync, closeSync, constants, existsSync, openSync, unlinkSync } from 'node:fs';
 import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { operatingSystem } from './operating-system.js';
 
 export interface KernelLock {
   /** Frees the lock and removes its file. */
   release(): void;
 }
 
-/**
- * Flags that make open() lock the file:
- * - macOS and the BSDs: O_EXLOCK and O_NONBLOCK.
- * - Windows: UV_FS_O_EXLOCK, which prevents any other open() of the file.
- */
-const LOCK_FLAGS = process.platform === 'win32' ? 0x1000_0000 : 0x20 | 0x4;
+const { kernelLock } = operatingSystem();
+/** O_EXLOCK and O_NONBLOCK of macOS and the BSDs. */
+const FLOCK = 0x20 | 0x4;
+/** UV_FS_O_EXLOCK of Windows. */
+const UNSHARED = 0x1000_0000;
+/** Flags of open() for taking a lock, and for testing whether it is held. */
+const FLAGS = kernelLock === 'flock' ? { hold: FLOCK, test: FLOCK } : { hold: 0, test: UNSHARED };
 /** Maximum length of a Unix socket path. Longer paths are silently truncated. */
 export const SOCKET_PATH_BYTES_MAX = 103;
 
-const hasSockets = process.platform === 'linux';
+const hasSockets = kernelLock === 'socket';
 
 /** Creates and locks a file. Returns undefined if the operating system or the file system does not support such locks. */
 export async function holdByKernel(folder: string, name: string): Promise<KernelLock | undefined> {
@@ -100,7 +105,7 @@ function holdFile(path: string): KernelLock | undefined {
   const { O_CREAT, O_EXCL, O_RDWR } = constants;
   let fd: number;
   try {
-    fd = openSync(path, O_CREAT | O_EXCL | O_RDWR | LOCK_FLAGS, 0o644);
+    fd = openSync(path, O_CREAT | O_EXCL | O_RDWR | FLAGS.hold, 0o644);
   } catch {
     remove(path);
     return undefined;
@@ -115,7 +120,7 @@ function holdFile(path: string): KernelLock | undefined {
 
 function isFileHeld(path: string): boolean {
   try {
-    closeSync(openSync(path, constants.O_RDONLY | LOCK_FLAGS));
+    closeSync(openSync(path, constants.O_RDONLY | FLAGS.test));
     return false;
   } catch (error) {
     return ['EACCES', 'EAGAIN', 'EBUSY', 'EPERM'].includes((error as NodeJS.ErrnoException).code ?? '');

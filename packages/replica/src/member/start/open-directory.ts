@@ -3,6 +3,7 @@ import { isAbsolute, resolve } from 'node:path';
 import { DirectoryInUse, type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
+import { operatingSystem } from '../../adapters/system/operating-system.js';
 import { forget, repeatedly } from '../../adapters/system/timers.js';
 import type { Ownership } from '../../core/ownership/ownership.js';
 import type { Tracer } from '../../seams/index.js';
@@ -77,5 +78,5 @@ export class OpenDirectory {
  */
 export function absolute(dir: string): string {
   if (isAbsolute(dir)) return dir;
-  return process.platform === 'win32' ? resolve(dir) : `${process.cwd()}/${dir}`;
+  return operatingSystem().hasDrives ? resolve(dir) : `${process.cwd()}/${dir}`;
 }

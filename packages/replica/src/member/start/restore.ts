@@ -12,6 +12,7 @@ import { isClaim } from '../../adapters/disk/directory-claim.js';
 import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
 import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
+import { isFileManagerFile } from '../../adapters/system/operating-system.js';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { RestoredDirectory } from '../../core/boot/restored-directory.js';
 import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
@@ -358,10 +359,15 @@ async function claim(dir: string): Promise<DirectoryLock> {
   }
 }
 
-/** Throws unless the directory is empty. Ignores `lost+found`, the guard against etcd, and the leftovers of an interrupted restore. */
+/** Throws unless the directory is empty. Ignores the system's own files, the guard against etcd, and the leftovers of an interrupted restore. */
 function requireEmpty(dir: string): void {
   const [first, ...others] = readdirSync(dir).filter(
-    (name) => name !== 'lost+found' && !isClaim(name) && !isEtcdGuard(dir, name) && !isUnfinished(dir, name),
+    (name) =>
+      name !== 'lost+found' &&
+      !isFileManagerFile(name) &&
+      !isClaim(name) &&
+      !isEtcdGuard(dir, name) &&
+      !isUnfinished(dir, name),
   );
   if (first === undefined) return;
   const found = others.length === 0 ? first : `${first} and ${others.length} more`;
@@ -375,7 +381,7 @@ function requireEmpty(dir: string): void {
  */
 function isUnfinished(dir: string, name: string): boolean {
   if (name !== SNAPSHOT_DIRECTORY || !statSync(join(dir, name)).isDirectory()) return false;
-  return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX));
+  return readdirSync(join(dir, name)).every((file) => file.endsWith(TEMPORARY_SUFFIX) || isFileManagerFile(file));
 }
 
 function asDiskError(error: unknown): QuorateError {
