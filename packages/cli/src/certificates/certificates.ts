@@ -11,7 +11,7 @@ import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from
 import { meaningOf } from '@quorate/server/config/readings';
 import { FOLDER_FILES } from '@quorate/server/tls/plan';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type AuthorityFiles, authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace } from './folder.js';
+import { type AuthorityFiles, authorityIn, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT, replace } from './folder.js';
 import { checkedHost } from './hosts.js';
 import { type Issued, issuedIn, subjectOf, unrecorded } from './issued.js';
 import { addToRecord, recordIn } from './record.js';
@@ -56,6 +56,7 @@ export async function certificates(io: CliIo, options: CertificatesOptions): Pro
     const issued = await issuedIn(dir, record, listsOfMembers(io));
     const names = namesToIssue(options, issued);
     checkKinds(names, issued);
+    await checkCase(dir, [...names.members, ...names.clients], issued);
     await addToRecord(dir, unrecorded(issued, record));
     const written = await issueAll(io, { ...options, ...names, hosts }, issued);
     io.out(
@@ -128,6 +129,19 @@ function checkKinds({ members, clients }: Names, issued: ReadonlyMap<string, Iss
     if (taken !== undefined) {
       throw new CliFailure(EXIT.usage, `${taken} cannot be a ${kind}: ${taken}.crt is another kind of certificate`);
     }
+  }
+}
+
+/** Refuses a name whose files would replace those of another name. */
+async function checkCase(dir: string, names: readonly string[], issued: ReadonlyMap<string, Issued>): Promise<void> {
+  const all = [...issued.keys(), ...names];
+  for (const name of names) {
+    const twin = all.find((other) => other !== name && other.toLowerCase() === name.toLowerCase());
+    if (twin === undefined || !(await ignoresCase(dir))) continue;
+    throw new CliFailure(
+      EXIT.usage,
+      `${name}.crt would replace ${twin}.crt, because file names in ${dir} ignore case: choose another name`,
+    );
   }
 }
 

@@ -1,5 +1,5 @@
 /** Reads and writes the files in the directory of `quorate certificates`. */
-import { lchown, readFile, rename, stat, writeFile } from 'node:fs/promises';
+import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/api/node/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
@@ -87,4 +87,15 @@ export async function replace(dir: string, name: string, content: string): Promi
   const old = process.geteuid?.() === 0 ? await stat(file).catch(() => undefined) : undefined;
   if (old !== undefined) await lchown(`${file}.new`, old.uid, old.gid).catch(() => {});
   await rename(`${file}.new`, file);
+}
+
+/** Whether the directory treats `a` and `A` as one file name, as is usual on macOS and Windows. */
+export async function ignoresCase(dir: string): Promise<boolean> {
+  const name = `.case-${process.pid}`;
+  await writeFile(path.join(dir, name), '');
+  try {
+    return (await bytesIn(dir, name.toUpperCase())) !== undefined;
+  } finally {
+    await rm(path.join(dir, name));
+  }
 }

@@ -61,7 +61,12 @@ function noteIn(dir: string): (Note & { readonly dir: string }) | undefined {
 
 export function isDefaultVacant(): Promise<boolean> {
   const { host = '', port = 0 } = parseAddress(DEFAULT_ENDPOINT) ?? {};
-  const socket = connect({ host, port, timeout: CONNECT_TIMEOUT_MS });
+  return isVacant(host, port);
+}
+
+/** Whether no address of the host accepts a connection at this port. */
+export function isVacant(host: string, port: number): Promise<boolean> {
+  const socket = connect({ host, port, autoSelectFamily: true, timeout: CONNECT_TIMEOUT_MS });
   return new Promise<boolean>((resolve) => {
     socket.once('connect', () => resolve(false));
     socket.once('timeout', () => resolve(false));

@@ -4,7 +4,7 @@
  */
 import { existsSync, openSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
+import { operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
 import { printable } from '@quorate/server/common/printable';
 import { HOST_SOCKET, socketEndpoint } from '@quorate/server/common/shared-socket';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -43,7 +43,7 @@ function socketAt(given: string): string {
 /** Returns a path that fits a socket address. It leads through the data directory, because each host makes the socket's folder anew. */
 function shortened(socket: string): string {
   if (Buffer.byteLength(socket) <= SOCKET_PATH_BYTES_MAX) return socket;
-  if (process.platform === 'linux' && socket.endsWith(HOST_SOCKET)) {
+  if (operatingSystem().hasProc && socket.endsWith(HOST_SOCKET)) {
     return `/proc/self/fd/${openSync(socket.slice(0, -HOST_SOCKET.length), 'r')}${HOST_SOCKET}`;
   }
   const limit = `the path of a socket may have ${SOCKET_PATH_BYTES_MAX} bytes`;

@@ -8,6 +8,8 @@
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { operatingSystem } from '@quorate/replica/machine';
+import { windowsProgram } from './start-command.js';
 
 /** Time between SIGTERM and SIGKILL. */
 const GRACE_MS = 5_000;
@@ -21,20 +23,45 @@ interface Entry {
   readonly hasVariable: (name: string) => boolean;
 }
 
-export class CommandProcesses {
+export interface CommandProcesses {
+  /** Ends the command and its descendants. Resolves with false if only the command itself could be ended. */
+  end(): Promise<boolean>;
+  /** Ends them at once, without waiting. */
+  kill(): void;
+}
+
+/** `marker` names an environment variable that is set only for `child`. The child's descendants can be recognized by inheriting it. */
+export function processesOf(child: ChildProcess, marker: string): CommandProcesses {
+  if (operatingSystem().hasSignals) return new SignalledProcesses(child, marker);
+  return { end: () => Promise.resolve(killTree(child)), kill: () => void killTree(child) };
+}
+
+/** Ends a process tree on Windows, and returns whether that succeeded. */
+function killTree(child: ChildProcess): boolean {
+  // The id of a process that has ended may already belong to another one.
+  if (child.exitCode !== null || child.signalCode !== null) return false;
+  const { status } = spawnSync(windowsProgram('taskkill'), ['/pid', String(child.pid), '/t', '/f'], {
+    stdio: 'ignore',
+  });
+  if (status !== 0) child.kill();
+  return status === 0;
+}
+
+class SignalledProcesses implements CommandProcesses {
   readonly #child: ChildProcess;
   readonly #marker: string;
   /** Start times of the processes found so far, by process id. */
   readonly #known = new Map<number, number>();
+  /** Whether the last scan could list the system's processes. */
+  #isListed = false;
 
-  /** `marker` names an environment variable that is set only for `child`. The child's descendants can be recognized by inheriting it. */
   constructor(child: ChildProcess, marker: string) {
     this.#child = child;
     this.#marker = marker;
   }
 
   /** Sends SIGTERM to the processes, and SIGKILL to any that outlast the grace period. Resolves when no process is left. */
-  async end(): Promise<void> {
+  async end(): Promise<boolean> {
     const found = this.#find();
     // Send SIGTERM only once. A process may react by starting cleanup commands, and a second SIGTERM would interrupt those.
     send(found, 'SIGTERM');
@@ -46,6 +73,7 @@ export class CommandProcesses {
       if (performance.now() >= killAtMs) send(left, 'SIGKILL');
       emptyScans = left.length === 0 ? emptyScans + 1 : 0;
     }
+    return this.#isListed;
   }
 
   kill(): void {
@@ -57,8 +85,10 @@ export class CommandProcesses {
    * Otherwise a shell script could see its child die and go on to its next step.
    */
   #find(): readonly number[] {
-    const all = process.platform === 'linux' ? fromProc() : fromPs();
+    const { psEnvironmentOption } = operatingSystem();
+    const all = psEnvironmentOption === undefined ? fromProc() : fromPs(psEnvironmentOption);
     const self = all.find(({ pid }) => pid === process.pid);
+    this.#isListed = self !== undefined;
     const candidates = all
       .filter(({ started }) => self && started >= self.started)
       .toSorted((one, other) => one.started - other.started || one.pid - other.pid);
@@ -105,10 +135,10 @@ function fromProc(): readonly Entry[] {
 }
 
 /** Lists the processes on macOS and BSD, except zombies. */
-function fromPs(): readonly Entry[] {
+function fromPs(environmentOption: string): readonly Entry[] {
   const columns = ['pid', 'ppid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
   const options = { encoding: 'latin1', env: { LC_ALL: 'C', TZ: 'UTC' }, maxBuffer: Infinity } as const;
-  const { stdout } = spawnSync('/bin/ps', ['-Aww', process.platform === 'darwin' ? '-E' : '-e', ...columns], options);
+  const { stdout } = spawnSync('/bin/ps', ['-Aww', environmentOption, ...columns], options);
   const rows = (stdout ?? '').matchAll(/^ *(\d+) +(\d+) +[^Z\s]\S* +(.{24}).*$/gm);
   return Array.from(rows, ([row, pid, parent, started]) => ({
     pid: Number(pid),

@@ -2,17 +2,17 @@
  * `quorate lock` and `quorate elect`: run a command while this process holds a lock or is the leader of an election. Both commands use the
  * same wait queue as etcdctl.
  */
-import { spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:os';
 import type { Lock } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
-import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
-import { CommandProcesses } from './holding-processes.js';
+import { processesOf } from './holding-processes.js';
+import { startCommand } from './start-command.js';
 
 /**
  * The signals that would end this process and leave the command running without the lock. Those of a crash, such as SIGSEGV, cannot be
@@ -36,6 +36,8 @@ const STOP_SIGNALS = (
     'SIGBREAK',
   ] as const
 ).filter((signal) => signal in constants.signals);
+
+const NOT_ENDED = 'the processes that the command has started could not be ended: they may still run without the lock';
 
 export interface HoldOptions extends ClientOptions {
   readonly ttl: number;
@@ -78,7 +80,7 @@ export async function elect(
 ): Promise<number> {
   return await withStore(io, options, async (store) => {
     if (options.listen === true) {
-      for await (const leader of store.leader(name)) {
+      for await (const leader of whileOutputIsOpen(io, store.leader(name))) {
         const text = leader === undefined ? 'nobody leads' : printable(leader.name);
         io.out(options.json === true ? `${JSON.stringify({ leader: leader?.name ?? null })}\n` : `${text}\n`);
       }
@@ -131,27 +133,33 @@ async function whileHeld(
   // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
-  const child = spawn(program, words, { stdio: 'inherit', env });
+  const child = startCommand(program, words, env);
   const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
     child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
   });
-  const processes = new CommandProcesses(child, marker);
+  const processes = processesOf(child, marker);
   // Kill the command in an exit handler, so that it cannot outlive this process. A second signal, such as another Ctrl-C, makes this
   // process exit immediately.
   const kill = (): void => processes.kill();
   process.once('exit', kill);
+  let mayStillRun = false;
   try {
     await Promise.race([exited, interrupted]);
     // If the command exited on its own, leave its children running: it may have started a daemon on purpose.
     const hasFinished = !signal.aborted && !stopping.aborted && child.signalCode === null;
-    if (!hasFinished) await processes.end();
+    if (!hasFinished) mayStillRun = !(await processes.end());
   } finally {
     process.off('exit', kill);
   }
   const [code, name] = await exited;
-  if (signal.aborted && !stopping.aborted)
-    throw new CliFailure(EXIT.failed, 'the lock was lost, so the command was ended');
+  if (signal.aborted && !stopping.aborted) {
+    throw new CliFailure(
+      EXIT.failed,
+      `the lock was lost, ${mayStillRun ? `and ${NOT_ENDED}` : 'so the command was ended'}`,
+    );
+  }
+  if (mayStillRun) io.err(`quorate: warning: ${NOT_ENDED}\n`);
   // Follow the shell convention for a process killed by a signal: 128 + the signal number.
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
 }

@@ -4,7 +4,7 @@ import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common/printable';
 import { bytesOfArgument } from '../common/argument-bytes.js';
-import { CliFailure, type CliIo, EXIT } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
 import { type ClientOptions, contextOf } from '../connection/client-command.js';
@@ -53,13 +53,13 @@ export interface WatchCommandOptions extends ClientOptions {
   readonly revision?: number;
 }
 
-/** Prints changes until the program is stopped. */
+/** Prints changes until the program is stopped, or nobody reads them. */
 export async function watch(io: CliIo, name: string, options: WatchCommandOptions): Promise<void> {
   const key = bytesOfArgument(name);
   const start = options.revision === undefined ? {} : { startRevision: options.revision };
   await withStore(io, options, async (store) => {
     const changes = options.prefix === true ? store.watch({ prefix: key, ...start }) : store.watch({ key, ...start });
-    for await (const { type, keyValue } of changes) {
+    for await (const { type, keyValue } of whileOutputIsOpen(io, changes)) {
       const { key: changed, value, modRevision: revision } = keyValue;
       const isPut = type === 'put';
       const fields = { type, ...(isPut ? pair(changed, value) : named('key', changed)), revision };

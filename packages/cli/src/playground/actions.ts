@@ -1,4 +1,6 @@
 /** Carries out the person's clicks on a cluster, and says what each one did. */
+
+import { operatingSystem } from '@quorate/replica/machine';
 import { RequestFailure, send } from '@quorate/server/http-api/client';
 import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } from '@quorate/ui/protocol/playground';
 import type { Cluster } from './cluster.js';
@@ -76,7 +78,7 @@ export class Actions {
     },
     pause: (member) => {
       expect(member, 'running');
-      if (process.platform === 'win32') throw new ActionRefused('Windows has no signal that pauses a process.');
+      if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
       member.setPaused(true);
       this.#say(
         `You paused ${member.name}.`,

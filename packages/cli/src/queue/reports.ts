@@ -8,7 +8,7 @@ import {
   StoreError,
 } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
-import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
+import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';
@@ -61,7 +61,7 @@ export async function jobs(io: CliIo, name: string, options: JobsOptions): Promi
     await requireQueue(store, name);
     const rows = [['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR']];
     let count = 0;
-    for await (const job of store.queue(name).jobs(state === undefined ? {} : { state })) {
+    for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(state === undefined ? {} : { state }))) {
       if (count === limit && limit > 0) {
         io.err(`these are the first ${limit} jobs; --limit 0 prints all\n`);
         break;

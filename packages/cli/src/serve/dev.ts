@@ -1,12 +1,20 @@
 /** `quorate dev`: runs a member for experiments. Its data is in a temporary directory that is deleted at the end. */
+
+import { once } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { holdByKernel, withPort } from '@quorate/replica/machine';
+import { holdByKernel, listenAtHost, withPort } from '@quorate/replica/machine';
 import { parseConfig } from '@quorate/server/config/parse';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { DEV_DIRECTORY_PREFIX, DEV_LOCK, isDefaultVacant, noteDevAddress } from '../connection/dev-address.js';
+import {
+  DEV_DIRECTORY_PREFIX,
+  DEV_LOCK,
+  isDefaultVacant,
+  isVacant,
+  noteDevAddress,
+} from '../connection/dev-address.js';
 import { runServer, type ServeModules } from './serve.js';
 
 /** etcd's default client port. */
@@ -43,12 +51,20 @@ export async function dev(io: CliIo, port: string | undefined, load: () => Promi
   }
 }
 
-function isFree(port: number): Promise<boolean> {
-  const server = createServer();
-  return new Promise((resolve) => {
-    server.once('error', () => resolve(false));
-    server.listen(port, 'localhost', () => server.close(() => resolve(true)));
-  });
+/** Whether dev can listen at every address of localhost without taking another server's connections. */
+export async function isFree(port: number): Promise<boolean> {
+  // macOS and Windows let dev listen at 127.0.0.1 beside an etcd at 0.0.0.0, and then send etcd's local clients to dev.
+  if (!(await isVacant('localhost', port))) return false;
+  try {
+    const { servers } = await listenAtHost(() => createServer((socket) => socket.destroy()), {
+      host: 'localhost',
+      port,
+    });
+    await Promise.all(servers.map((server) => once(server.close(), 'close')));
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 function linesFor(address: string): string {

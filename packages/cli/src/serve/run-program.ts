@@ -9,6 +9,8 @@ import { loadMemberModules } from './open-member.js';
 import type { ServeModules } from './serve.js';
 
 const STANDARD_STREAMS = [0, 1, 2] as const;
+/** Error codes of a write to a pipe without a reader. Windows may report EOF, and a socket ECONNRESET. */
+const READER_LEFT: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ECONNRESET']);
 
 /** The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
 async function ask(question: string): Promise<string> {
@@ -22,11 +24,13 @@ export async function runProgram(
   command: (argv: readonly string[], io: CliIo, loadServe: () => Promise<ServeModules>) => Promise<number>,
 ): Promise<void> {
   leaveClosedTerminals();
-  // Ignore stream errors here. Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
-  process.stdout.on('error', () => {});
+  const output = new AbortController();
+  // Errors on stdout are reported at exit, and errors on stderr cannot be reported anywhere.
+  process.stdout.on('error', (error) => output.abort(error));
   process.stderr.on('error', () => {});
   const plain: CliIo = {
     env: process.env,
+    outputClosed: output.signal,
     out: (text) => void process.stdout.write(text),
     outBytes: promisify((bytes: Uint8Array, done: (error?: Error | null) => void) => {
       process.stdout.write(bytes, done);
@@ -44,9 +48,9 @@ export async function runProgram(
   const exitCode = await command(programArguments(), io, loadMemberModules);
   // Exit after all output is written, even if a stopped server left handles open.
   process.stdout.write('', () => {
-    const { errored: failure } = process.stdout;
+    const failure = (output.signal.reason as Error | undefined) ?? process.stdout.errored;
     // A reader such as `head` may close the pipe early. Do not treat that as an error.
-    if (failure === null || ('code' in failure && failure.code === 'EPIPE')) process.exit(exitCode);
+    if (failure === null || ('code' in failure && READER_LEFT.has(failure.code))) process.exit(exitCode);
     process.stderr.write(`standard output cannot be written: ${failure.message}\n`);
     process.exit(exitCode === EXIT.ok ? EXIT.failed : exitCode);
   });
