@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -38,6 +38,9 @@ test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
 test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test-rest` installs
 	@if node --version | grep -q '^v24\.'; then node tools/dist/run-tests.js --node-24; else \
 	  echo 'test-node24: skipped, because Node.js 24 is neither in .tools/ nor on the PATH' >&2; [ "$$CI" != true ]; fi
+
+test-windows: build ## the installed package and the portable tests with the Windows build of Node.js; needs Wine
+	@node tools/dist/windows/main.js $(TEST_FILES)
 
 test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
 	@sh tools/install-test-tools.sh kubernetes

@@ -4,6 +4,7 @@
  * - A package imports only the packages that its package.json names, and pure folders import no side effects.
  * - Code outside `replica` imports it only through the entry points in its package.json.
  * - There are no import cycles, not even through type-only imports.
+ * - Only one file of the product asks for the name of the operating system.
  * - No folder or package is so large that it hides the design.
  */
 import { existsSync, readdirSync } from 'node:fs';
@@ -37,7 +38,7 @@ const ORDER: Readonly<Record<string, string>> = {
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
   cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command .',
   library: 'sharing .',
-  testkit: 'common contracts processes releases . servers',
+  testkit: 'common systems contracts processes releases . servers',
 };
 
 /** Maps each folder that must be free of side effects to the packages that it may import besides common. Node.js modules are never allowed. */
@@ -55,6 +56,7 @@ const PURE: Readonly<Record<string, readonly string[]>> = {
 /** Folders that store or send Raft's data but need none of Raft's code, so they may import only its types. */
 const RAFT_TYPES_ONLY: readonly string[] = ['packages/replica/src/wal', 'packages/replica/src/wire'];
 
+const SYSTEMS = 'packages/replica/src/adapters/system/operating-system.ts';
 const PACKAGES = packagesWith('src');
 
 interface Import {
@@ -156,6 +158,13 @@ function* cycles(files: readonly string[]): Generator<string> {
   for (const file of files) yield* follow(file);
 }
 
+function* systemProblems(): Generator<string> {
+  for (const file of PACKAGES.filter((name) => name !== 'testkit').flatMap((name) => sources(`packages/${name}/src`))) {
+    if (file !== SYSTEMS && read(file).includes('process.platform'))
+      yield `${file}: ask ${SYSTEMS} instead of process.platform`;
+  }
+}
+
 function* sizeProblems(): Generator<string> {
   const shipped = PACKAGES.map((name) => sources(`packages/${name}/src`));
   const programs = [
@@ -186,5 +195,6 @@ export function* layoutProblems(): Generator<string> {
   const files = ['packages', 'tools', 'bench'].flatMap(sources);
   yield* entryProblems(files);
   yield* cycles(files);
+  yield* systemProblems();
   yield* sizeProblems();
 }

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { ROOT } from './files.js';
 import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
-import { IS_CI, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
+import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, matches, testFiles } from './tests/files.js';
 import { Report } from './tests/report.js';
 import { isFirstTier, NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
@@ -14,7 +14,8 @@ import { type Limits, runInProcess } from './tests/test-process.js';
 
 const USAGE = `node tools/dist/run-tests.js [OPTION...] [FRAGMENT...]
 
-Runs the test files that have one of the fragments in their path. Without any, runs the first tier, as \`make test\` does.
+Runs the test files that have one of the fragments in their path. Without any, runs the first tier, as \`npm test\` does. On Windows,
+which lacks that tier's shell and signals, the portable files take its place.
 
   --second-tier   the files that the first tier leaves out
   --node-24       the files that CI also runs on Node.js 24
@@ -81,10 +82,11 @@ const all = testFiles();
 // A renamed file must not silently drop out of a list, or of a command in the Makefile.
 const unmatched = [...positionals.filter((one) => !all.some((file) => matches(file, [one]))), ...staleFragments(all)];
 if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one} in its path`).join('\n'));
-const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
-const isDefault = fragments.length === 0 && !values['second-tier'];
+const isDefault = positionals.length === 0 && !values.portable && !values['node-24'] && !values['second-tier'];
+const isPortable = values.portable || (isDefault && IS_WINDOWS);
+const fragments = [...positionals, ...(isPortable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
 const files = all
-  .filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault : values['second-tier']))
+  .filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault && !isPortable : values['second-tier']))
   .filter((file) => !(values['not-node-24'] && matches(file, NODE_24)));
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
@@ -121,7 +123,7 @@ report.printFailures();
 const [idleMs, allMs] = processorTimes();
 const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - allBeforeMs));
 const seconds = Math.round(performance.now() / 1000);
-const more = isDefault ? ` \`make test-all\` runs ${all.length - files.length} more.` : '';
+const more = isDefault ? ` \`make test-all\` runs ${all.length - files.length} more on Linux.` : '';
 console.log(
   `\n${files.length} files on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.${more}`,
 );

@@ -74,9 +74,12 @@ jobs:
       - uses: actions/setup-node@v6
         with:
           node-version: ${{ matrix.node }}
-      - run: npm ci --ignore-scripts --no-audit --no-fund
-      - run: npm run build
-      - run: node tools/dist/run-tests.js --portable
+      - run: npm test -- --portable
+        shell: bash
+      # On Windows, `npm test` runs only the portable tests.
+      - run: npm test
+        if: runner.os == 'macOS'
+      - run: npm run package
 
   image:
     name: container image

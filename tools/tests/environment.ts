@@ -1,9 +1,9 @@
 /** The environments of the test processes. */
 import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
-import { precompile } from '../precompile.js';
 
 const IS_NIGHTLY = process.env['NIGHTLY'] === 'true';
+export const IS_WINDOWS = process.platform === 'win32';
 export const IS_CI = process.env['CI'] === 'true';
 export const USUAL_SEED = '1000000';
 /** The seed of all random tests. It is fixed, so that a change fails only for its own faults. The nightly run draws a new one. */
@@ -21,7 +21,7 @@ export interface Environments {
 /** Returns a PATH with only the basic programs, so that a test which needs more fails on its author's machine too. */
 function basicPath(scratch: string): string | undefined {
   const { PATH = '' } = process.env;
-  if (process.platform === 'win32') return PATH;
+  if (IS_WINDOWS) return PATH;
   const folder = path.join(scratch, 'bin');
   mkdirSync(folder);
   symlinkSync(process.execPath, path.join(folder, 'node'));
@@ -36,12 +36,13 @@ function basicPath(scratch: string): string | undefined {
 export async function prepareEnvironments(scratch: string): Promise<Environments> {
   // Each process would spend 50 ms parsing NODE_EXTRA_CA_CERTS. Only npm needs the certificates: see installerEnvironment().
   const { NODE_EXTRA_CA_CERTS: certificates, NODE_TEST_CONTEXT: _context, ...inherited } = process.env;
-  // The nightly run tests the programs as they are shipped.
-  if (!IS_NIGHTLY) await precompile(scratch);
+  // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under Wine.
+  const isPrecompiled = !IS_NIGHTLY && !IS_WINDOWS;
+  if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
   const secondTier = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
     ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),
-    ...(!IS_NIGHTLY && { PRECOMPILED_PROGRAMS: scratch }),
+    ...(isPrecompiled && { PRECOMPILED_PROGRAMS: scratch }),
     ...(certificates !== undefined && { INSTALLER_CA_CERTS: certificates }),
     ...inherited,
     TEST_SEED: SEED,

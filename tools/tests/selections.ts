@@ -5,7 +5,7 @@ import { matches } from './files.js';
 const SECOND_TIER = [
   // These files start many processes, or install packages.
   ...['browser/', 'deploy/', 'every-call/', 'failover/', 'kubeadm/', 'package/', 'playground/', 'processes/']
-    .concat('releases/failover-', 'releases/locks-', 'releases/queue-', 'releases/schedule-')
+    .concat('releases/failover-', 'releases/held-', 'releases/locks-', 'releases/queue-', 'releases/schedule-')
     .map((part) => `system-tests/test/${part}`),
   ...['backup/snapshot-command.', 'keys/', 'migrate/', 'program.', 'serve/dev.', 'serve/signals.'].map(
     (part) => `cli/test/${part}`,
@@ -98,6 +98,9 @@ export const PORTABLE = [
   'server/test/etcd/services.',
   'client/test/kv.',
   'api/test/contract.',
+  ...['adapters/disk/disk.', 'adapters/disk/desktop.', 'adapters/tcp/listen.'].map((part) => `replica/test/${part}`),
+  ...['keys/start-command.', 'serve/dev-port.'].map((part) => `cli/test/${part}`),
+  ...['package/first-day.', 'releases/held-directory.'].map((part) => `system-tests/test/${part}`),
 ];
 
 /** The files that share their process with no other. */

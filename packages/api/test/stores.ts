@@ -11,6 +11,7 @@ import { connect as connectFromBrowser } from '@quorate/client/browser';
 import { open } from '@quorate/library/sharing/open';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
+import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
 
 export const MODES = ['plain', 'with users'] as const;
 
@@ -212,6 +213,7 @@ export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
     mode,
     // The first tier of tests must not even ask for etcd.
     get skip() {
+      if (kind.name.includes('shared')) return WITHOUT_SOCKET_FILES;
       return kind.name.includes('etcd') && skipWithoutEtcd();
     },
     hasServer: kind.name.includes('client'),

@@ -22,6 +22,7 @@ import { promisify } from 'node:util';
 import { gzipSync } from 'node:zlib';
 import { Client } from '@quorate/client';
 import type { EtcdServers } from '@quorate/testkit';
+import { WITHOUT_LINKS, WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
 import { skipWithout } from '@quorate/testkit/common/tools';
 import type { Ran } from '@quorate/testkit/servers/command-line';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
@@ -173,7 +174,7 @@ function suite(mode: Mode): void {
     }
   });
 
-  test('writes to a pipe, which stays a pipe', { skip: process.platform === 'win32' }, async () => {
+  test('writes to a pipe, which stays a pipe', { skip: WITHOUT_SOCKET_FILES }, async () => {
     const pipe = path.join(folder, 'pipe');
     await promisify(execFile)('mkfifo', [pipe]);
     const [{ stdout }] = await Promise.all([
@@ -188,7 +189,7 @@ function suite(mode: Mode): void {
   });
 
   test('replaces the file that a link leads to, and keeps the link', {
-    skip: process.platform === 'win32',
+    skip: WITHOUT_LINKS,
   }, async () => {
     const link = path.join(folder, 'latest.db');
     const file = path.join(folder, 'first.db');

@@ -1,18 +1,19 @@
 /** Tests that processes started under a lock end when the lock is lost, and that imported keys still expire on time. */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { connect } from '@quorate/client';
+import { WITHOUT_PROC, WITHOUT_SHELL } from '@quorate/testkit/common/abilities';
 import { testModes } from '@quorate/testkit/servers/modes';
 
 const BIN = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
-const skip = process.platform !== 'linux' && 'needs /proc';
 
 function isRunning(pid: number): boolean {
   try {
+    if (WITHOUT_PROC) return !String(execFileSync('/bin/ps', ['-o', 'stat=', '-p', String(pid)])).startsWith('Z');
     return !readFileSync(`/proc/${pid}/stat`, 'utf8').includes(') Z ');
   } catch {
     return false;
@@ -44,7 +45,7 @@ for (const [command, cause, code] of [
       for (const pid of left) process.kill(pid);
       assert.deepEqual([exitCode, left.length], [code, code === 0 ? 2 : 0]);
     },
-    { skip },
+    { skip: WITHOUT_SHELL },
   );
 }
 

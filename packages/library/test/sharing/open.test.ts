@@ -5,6 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { op } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
+import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
 import { open } from '../../src/sharing/open.js';
 import { SocketFile } from '../../src/sharing/socket-file.js';
 import { Scene, textAt } from './support.js';
@@ -70,7 +71,7 @@ test('a foreign file in the folder of the socket is kept, and open() fails', asy
 });
 
 test('a path that is too long for a socket address works on Linux', {
-  skip: process.platform !== 'linux',
+  skip: WITHOUT_PROC,
 }, async (t) => {
   const scene = new Scene(t);
   const dir = path.join(scene.root, 'a long, ünusual: name '.repeat(9));

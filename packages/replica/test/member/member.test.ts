@@ -5,6 +5,7 @@ import { type AddressInfo, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { type Member, type OpenOptions, open, openStandalone, QuorateError } from '../../src/index.js';
 
@@ -71,7 +72,7 @@ const noQuickDisk = existsSync(QUICK_DISK) ? false : `there is no ${QUICK_DISK} 
 
 describe('a cluster of one', () => {
   it('waits for short writes to a quick disk, one after the other, unless awaitDisk is `never`', {
-    skip: noQuickDisk,
+    skip: WITHOUT_SYNCED_WRITES || noQuickDisk,
   }, async () => {
     const dir = mkdtempSync(path.join(QUICK_DISK, 'quorate-member-'));
     folders.push(dir);

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Member } from '@quorate/replica';
+import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { Budget } from '../../src/budget/budget.js';
 import { ETCD_DEFAULTS } from '../../src/etcd/common/settings.js';
@@ -84,7 +85,8 @@ test("every metric of etcd's is there, with its type", async () => {
   const missing = Object.entries(ETCD_METRICS).flatMap(([type, names]) =>
     names.map((name) => `# TYPE ${name} ${type}`).filter((line) => !lines.has(line)),
   );
-  assert.deepEqual(missing, []);
+  const fromProc = ['process_max_fds', 'process_open_fds', 'process_virtual_memory_bytes'];
+  assert.deepEqual(missing, WITHOUT_PROC ? fromProc.map((name) => `# TYPE ${name} gauge`) : []);
 });
 
 test("the process' event loop is watched", async () => {

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { test } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { WITHOUT_PROC } from '@quorate/testkit/common/abilities';
 import { connectionsWithin, handleLimit } from '../../src/runtime/handle-limit.js';
 
 const MODULE = fileURLToPath(new URL('../../src/runtime/handle-limit.js', import.meta.url));
@@ -21,4 +22,12 @@ test('the limit is the one of this process', {
   const limited = execFileSync('sh', ['-c', 'ulimit -n 300; exec "$0" -e "$1"', process.execPath, program]);
   assert.equal(limited.toString(), '300\n');
   assert.ok(handleLimit() > 0);
+});
+
+test('without /proc, only the first call makes a process report', () => {
+  const flags = WITHOUT_PROC ? [] : [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`];
+  const program = `let reports = 0;
+    process.report.getReport = () => ({ userLimits: { open_files: { soft: ++reports } } });
+    import(${JSON.stringify(MODULE)}).then(({ handleLimit }) => console.log([handleLimit(), handleLimit()].join()))`;
+  assert.equal(execFileSync(process.execPath, [...flags, '-e', program]).toString(), '1,1\n');
 });

@@ -30,10 +30,15 @@ export function run(program: string, args: readonly string[], cwd: string, more?
   const env = { ...installerEnvironment(), NODE_TEST_CONTEXT: undefined, NO_COLOR: '1', ...more };
   const shell = process.platform === 'win32' && program === 'npm';
   return new Promise((resolve, reject) => {
-    execFile(program, args, { cwd, env, shell, timeout: RUN_MS_MAX }, (error, stdout) => {
-      if (error === null) resolve(stdout);
-      else reject(new Error(`${error.message}\n${stdout}`));
-    });
+    execFile(
+      program,
+      shell ? args.map((arg) => `"${arg}"`) : args,
+      { cwd, env, shell, timeout: RUN_MS_MAX },
+      (error, stdout) => {
+        if (error === null) resolve(stdout);
+        else reject(new Error(`${error.message}\n${stdout}`));
+      },
+    );
   });
 }
 

@@ -8,10 +8,11 @@ import path from 'node:path';
 import type { TestContext } from 'node:test';
 import type { MemberStatus } from '@quorate/replica';
 import { freePorts, STEADY_ENV, shortLived, waitUntil } from '@quorate/testkit';
+import { WITHOUT_SHELL } from '@quorate/testkit/common/abilities';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 
 export const NAMES = ['node1', 'node2', 'node3'] as const;
-export const WITH_SHELL = { skip: process.platform === 'win32' };
+export const WITH_SHELL = { skip: WITHOUT_SHELL };
 /** Whether the shell gets a mount namespace, in which it can make a small disk. */
 export const MAY_MOUNT = spawnSync('unshare', ['-rm', 'mount', '-t', 'tmpfs', 'none', '/mnt']).status === 0;
 const BLOCK = /```sh\n([^`]+)```/g;

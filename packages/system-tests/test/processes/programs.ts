@@ -27,7 +27,7 @@ export class Programs {
     const folder = path.join(this.#folder, release);
     if (!existsSync(folder)) {
       unpack('programs', release, folder);
-      symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
+      symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'), 'junction');
     }
     return folder;
   }

@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { crc32 } from 'node:zlib';
+import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import { DiskPace } from '../../../src/adapters/disk/disk-pace.js';
@@ -125,7 +126,9 @@ describe('file disk', () => {
     }
   });
 
-  test('a short write is done at once only if that is allowed and the disk was quick', async () => {
+  test('a short write is done at once only if that is allowed and the disk was quick', {
+    skip: WITHOUT_SYNCED_WRITES,
+  }, async () => {
     const root = temporaryFolder();
     try {
       let mayWait = true;
@@ -155,7 +158,7 @@ describe('file disk', () => {
     }
   });
 
-  test('a write in the main thread that fails calls back later', async () => {
+  test('a write in the main thread that fails calls back later', { skip: WITHOUT_SYNCED_WRITES }, async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root, QUICK);

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { connect, createServer, type Server } from 'node:net';
 import { test } from 'node:test';
+import { withoutAddress } from '@quorate/testkit/common/abilities';
 import { listenAtHost } from '../../../src/adapters/tcp/listen.js';
 
 const create = (): Server => createServer((socket) => socket.destroy());
@@ -27,7 +28,9 @@ async function isFoundAt(host: string, port: number): Promise<boolean> {
   }
 }
 
-test('a server at a name listens on all its addresses, with one port', async (t) => {
+test('a server at a name listens on all its addresses, with one port', {
+  skip: await withoutAddress('127.0.0.2'),
+}, async (t) => {
   const { port, servers } = await listenAtHost(
     create,
     { host: 'here', port: 0 },

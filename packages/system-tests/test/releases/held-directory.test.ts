@@ -1,0 +1,55 @@
+/** Tests that this release and 0.7.0 respect each other's lock on a data directory. Each system has its own kind of lock. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { freePorts } from '@quorate/testkit';
+import { unpack } from '@quorate/testkit/releases/frozen';
+import { NodeProcess } from '../processes/node-process.js';
+
+// The old release finds its dependencies within the checkout. A link to them would not do, because Wine cannot make one.
+const old = mkdtempSync(fileURLToPath(new URL('0.7.0-', import.meta.url)));
+const data = mkdtempSync(path.join(tmpdir(), 'quorate-held-'));
+after(() => {
+  for (const folder of [old, data]) rmSync(folder, { recursive: true, maxRetries: 5 });
+});
+unpack('programs', '0.7.0', old);
+
+const OLD = path.join(old, 'dist', 'programs', 'quorate.js');
+const PRESENT = fileURLToPath(new URL('../../../../server/dist/programs/quorate.js', import.meta.url));
+const SYSTEMS: Readonly<Record<string, readonly string[]>> = {
+  'on this system': [],
+  ...(process.platform === 'linux' && {
+    "with macOS's branches": [`--import=${import.meta.resolve('@quorate/testkit/systems/as-macos')}`],
+  }),
+};
+
+for (const [system, flags] of Object.entries(SYSTEMS)) {
+  test(`${system}, each release is refused while the other holds the directory, and takes it over after a kill`, async (t) => {
+    const [clientPort, otherPort, peerPort] = await freePorts(3);
+    const env = {
+      ...process.env,
+      SERVICE_RAFT_NODE_ID: 'one',
+      SERVICE_RAFT_LEADER: 'true',
+      SERVICE_RAFT_ADDR: `127.0.0.1:${peerPort}`,
+      SERVICE_RAFT_STORE_DIR: path.join(data, system),
+    };
+    const serve = (program: string, port = clientPort): NodeProcess =>
+      new NodeProcess(t, [...flags, program, 'serve', '--server-address', `127.0.0.1:${port}`], { env, cwd: data });
+    for (const [holding, refused] of [
+      [OLD, PRESENT],
+      [PRESENT, OLD],
+    ] as const) {
+      const holder = serve(holding);
+      await holder.prints(/\bready\b/);
+      assert.doesNotMatch(holder.output, /did not close it/);
+      const other = serve(refused, otherPort);
+      await other.prints(new RegExp(`in use by the process with pid ${holder.child.pid}\\b`));
+      assert.equal(await other.ended, 1);
+      await holder.kill();
+    }
+    await serve(OLD).prints(/\bready\b/);
+  });
+}
