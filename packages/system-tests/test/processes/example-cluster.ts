@@ -63,7 +63,7 @@ export class ExampleCluster {
       writeFileSync(path.join(bin, name), '#!/bin/sh\nexit 127\n', { mode: 0o755 });
     const env = { ...STEADY_ENV, QUORATE_ENDPOINTS: this.#endpoint(0), PATH: `${bin}:${process.env['PATH']}` };
     // The shell leads a process group, so that one signal ends the members too.
-    const [shell = '', ...words] = [...(MAY_MOUNT ? ['unshare', '-rm'] : []), 'bash', '-o', 'pipefail'];
+    const [shell, ...words] = [...(MAY_MOUNT ? ['unshare', '-rm'] : []), 'bash', '-o', 'pipefail'];
     this.#shell = spawn(shell, words, { cwd: this.folder, env, detached: true });
     this.#shell.stdout.on('data', (text) => (this.#output += text));
   }
