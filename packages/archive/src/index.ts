@@ -10,6 +10,7 @@ export {
   asProblem,
   BucketError,
   type BucketErrorKind,
+  orFault,
 } from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';
 export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type StoredFullRecord } from './format/archive.js';
@@ -55,10 +56,19 @@ export {
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export type { Fork } from './read/forks.js';
-export { disputeWarning, type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls } from './read/fulls.js';
-export { ancestorsOf, chooseTimeline, inheritedDisputes, type Kin, kinOf, missedWrites } from './read/lineage.js';
+export { conflictWarning, type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls } from './read/fulls.js';
+export { ancestorsOf, chooseTimeline, inheritedConflicts, missedWrites, otherTimelines } from './read/lineage.js';
+export {
+  holdsUpload,
+  isSharedWithCopy,
+  isUnproven,
+  type OwnHistory,
+  ownerOf,
+  readTail,
+  type Tail,
+  type Upload,
+} from './read/ownership.js';
 export type { ReadOptions, Target } from './read/plan.js';
-export { reaches, type Upload } from './read/reaches.js';
 export { Reading } from './read/reading.js';
 export { notedDamage, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';

@@ -6,7 +6,7 @@ import type { Archive } from './format/archive.js';
 import { doneName, timelineName } from './format/names.js';
 import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
-import { type Full, isDisputed, isDoubted, isFinished, isUsable, listFulls, type UsableFull } from './read/fulls.js';
+import { type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
 import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
 
@@ -51,16 +51,16 @@ function baseOf(
   return undefined;
 }
 
-/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A doubted full does not count. */
+/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A suspect full does not count. */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
   // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
   const replacesLater = (full: UsableFull): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
-  // Every full after a dispute may have the same wrong state, and only an operator can tell.
-  const disputedIndex = fulls.find(isDisputed)?.index ?? Infinity;
+  // Every full after a conflict may have the same wrong state, and only an operator can tell.
+  const conflictIndex = fulls.find(isInConflict)?.index ?? Infinity;
   const base = baseOf(
-    usable.filter((full) => full.index < disputedIndex && !isDoubted(full) && !replacesLater(full)),
+    usable.filter((full) => full.index < conflictIndex && !isSuspect(full) && !replacesLater(full)),
     window,
   );
   const isAbandoned = (full: Full): boolean =>
@@ -90,11 +90,11 @@ export async function proveRetention(
   const { highestRevision } = timeline;
   const remaining = { url: archive.bucket.url, timelines: [{ ...timeline, fulls }], highestRevision };
   const oldest = fulls.filter((one) => isUsable(one) && one.index === plan.earliest?.index);
-  if (timeline.fulls.some((one) => isDisputed(one) && one.index <= (plan.earliest?.index ?? 0)))
+  if (timeline.fulls.some((one) => isInConflict(one) && one.index <= (plan.earliest?.index ?? 0)))
     throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
-  // Only the whole log shows a stray, so the plan may not know of it.
-  const full = oldest.find((one) => !isDoubted(one))?.name;
+  // Only the whole log shows that a full may be a copy's, so the plan may not know of it.
+  const full = oldest.find((one) => !isSuspect(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
@@ -225,8 +225,8 @@ export async function planPrune(
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
   const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
-  // An earlier timeline may be the only right source of a doubted state, and may hold the only evidence.
-  const [doubt] = reading?.doubts ?? [];
+  // An earlier timeline may be the only right source of a suspect state, and may hold the only evidence.
+  const [doubt] = reading?.caveats ?? [];
   if (doubt !== undefined) throw new ArchiveError('ambiguous', doubt, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));
   const oldest = fulls.findLast(({ record }) => record.timeMs <= startMs);

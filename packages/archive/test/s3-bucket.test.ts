@@ -122,7 +122,7 @@ test('every kind of request outlasts passing faults, also the first of a command
     [async (bucket) => String(await bucket.get('a', 9)), [...faults, reply(200, 'whole')], 'whole'],
     [namesIn, [cutListing, page(['1'], more('t')), cutListing, page(['1', '2'])], ['1', '2']],
   ];
-  const policy = { ...RETRY_POLICY, retryMsMax: 1, doubtMs: 0 };
+  const policy = { ...RETRY_POLICY, retryMsMax: 1, firstContactMs: 0 };
   for (const [request, replies, expected] of requests) {
     const problems: string[] = [];
     const waiter = systemWaiter((problem) => problems.push(problem));

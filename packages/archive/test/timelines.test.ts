@@ -5,14 +5,14 @@ import {
   type Archive,
   BucketError,
   deleteTimeline,
-  inheritedDisputes,
-  kinOf,
+  inheritedConflicts,
   listFulls,
   noteBad,
   noteEnd,
   noteSuspicion,
   noteUnchosen,
   noteUnproven,
+  otherTimelines,
   planPrune,
   planRetention,
   proveRetention,
@@ -126,8 +126,8 @@ test('a child with log files but no full is not passed over, and the error names
 
 test('timelines are kin if they share an ancestor, even a pruned one', () => {
   const records = [childOf('1', '2', 0, 0), childOf('1', '3', 0, 0), childOf('2', '4', 0, 0), timelineOf('9')];
-  assert.deepEqual(kinOf(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });
-  assert.deepEqual(kinOf(records.slice(0, 1), timelineOf('5')), { unrelated: [id('2')], children: [] });
+  assert.deepEqual(otherTimelines(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });
+  assert.deepEqual(otherTimelines(records.slice(0, 1), timelineOf('5')), { unrelated: [id('2')], children: [] });
 });
 
 test('pruning takes only timelines that were replaced before the window', async () => {
@@ -252,7 +252,7 @@ test('a child inherits the warning of each full in doubt, since it may have been
   assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
 });
 
-test('a restore from a distant ancestor inherits its doubts, wherever the timelines between had branched', async () => {
+test('a restore from a distant ancestor inherits its caveats, wherever the timelines between had branched', async () => {
   const { archive } = inMemory();
   await fill(archive, timelineOf('1'));
   await new Writer(archive, 'a', timelineOf('1')).full(10);
@@ -268,7 +268,7 @@ test('a restore from a distant ancestor inherits its doubts, wherever the timeli
     await noteSuspicion(archive, full, suspicion);
     const catalog = await readCatalog(archive);
     assert.deepEqual(
-      catalog.timelines.map(({ record }) => inheritedDisputes(catalog, record).length),
+      catalog.timelines.map(({ record }) => inheritedConflicts(catalog, record).length),
       expected,
     );
   }
@@ -347,7 +347,7 @@ const straysAfter = async (write: (archive: Archive) => Promise<unknown>): Promi
   await write(archive);
   const { fulls = [] } = (await readCatalog(archive)).timelines[0] ?? {};
 
-  return fulls.filter(({ isStray }) => isStray).map(({ index }) => index);
+  return fulls.filter(({ mayBeOfCopy }) => mayBeOfCopy).map(({ index }) => index);
 };
 
 const rivals = async (archive: Archive): Promise<void> => {
@@ -404,7 +404,7 @@ test("retention keeps the original's later full, although a copy of the disks is
 test("a restored cluster's timeline inherits the doubt about a copy of the disks", async () => {
   const { archive } = await withStray();
   await fill(archive, childOf('1', '2', 50, 40, 40));
-  assert.match((await restore(archive)).reading.doubts.join(), /restored from timeline 1{16}, where .*other copy/);
+  assert.match((await restore(archive)).reading.caveats.join(), /restored from timeline 1{16}, where .*other copy/);
 });
 
 test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
@@ -413,9 +413,9 @@ test('a second restore, which goes back to the first timeline, inherits its doub
   await noteUnproven(archive, id('1'), 10);
   await new Writer(archive).full(20);
   await fill(archive, childOf('1', '2', 100, 20));
-  assert.deepEqual((await restore(archive)).reading.doubts, []);
+  assert.deepEqual((await restore(archive)).reading.caveats, []);
   await fill(archive, childOf('2', '3', 200, 0, 120));
-  assert.match((await restore(archive)).reading.doubts.join(), /after entry 10 could not compare/);
+  assert.match((await restore(archive)).reading.caveats.join(), /after entry 10 could not compare/);
 });
 
 test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {

@@ -18,7 +18,7 @@ export interface RetryPolicy {
   /** Milliseconds for which one request is repeated. */
   readonly patienceMs: number;
   /** Takes the place of `patienceMs` while nothing shows that the settings lead to a bucket. */
-  readonly doubtMs: number;
+  readonly firstContactMs: number;
 }
 
 export const RETRY_POLICY: RetryPolicy = {
@@ -26,7 +26,7 @@ export const RETRY_POLICY: RetryPolicy = {
   timeoutMs: 30_000,
   listingMs: 600_000,
   patienceMs: 300_000,
-  doubtMs: 1_500,
+  firstContactMs: 1_500,
 };
 
 /** The caller's side of the waiting. A member supplies its own time, so that it can be simulated. */
@@ -165,10 +165,10 @@ export class RetryingBucket implements Bucket {
           signal?.throwIfAborted();
           if (!(error instanceof BucketError) || error.kind !== 'unavailable') throw error;
           this.#hasResponded ||= error.isFromService;
-          const { patienceMs, doubtMs } = this.#policy;
-          if (waiter.nowMs() - begunMs >= (this.#hasResponded ? patienceMs : doubtMs)) throw error;
+          const { patienceMs, firstContactMs } = this.#policy;
+          if (waiter.nowMs() - begunMs >= (this.#hasResponded ? patienceMs : firstContactMs)) throw error;
           // A mistyped address gets its error, and no word of waiting before it.
-          if (this.#hasResponded || doubtMs >= patienceMs) waiter.waits(request, error.message);
+          if (this.#hasResponded || firstContactMs >= patienceMs) waiter.waits(request, error.message);
         }
         await this.#until<void>(signal, (resolve) => [waiter.after(pauseAfter(failures, this.#policy), resolve)]);
       }

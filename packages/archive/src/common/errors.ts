@@ -101,3 +101,13 @@ export function asProblem(error: unknown): ArchiveError {
   if (error instanceof BucketError && error.kind === 'denied') return new ArchiveError('denied', error.message);
   throw error;
 }
+
+/** Returns the error of a file that cannot be used. Another attempt would not help, unlike after an error of the bucket. */
+export async function orFault<Result>(reading: Promise<Result>): Promise<Result | ArchiveError> {
+  try {
+    return await reading;
+  } catch (error) {
+    if (error instanceof ArchiveError) return error;
+    throw error;
+  }
+}

@@ -1,4 +1,4 @@
-/** Surveys everything below a prefix. A damaged file or a wrong key does not end the survey: the catalog records it as a problem. */
+/** Lists everything below a prefix. A damaged file or a wrong key does not end the listing: the catalog records it as a problem. */
 import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { type Moment, momentOf } from '../common/moment.js';
 import { mapInParallel } from '../common/prefetch.js';
@@ -8,8 +8,8 @@ import { type Notes, readNotes } from '../format/notes.js';
 import type { Rehearsal, TimelineRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
+import { mayBeOfCopy } from './ownership.js';
 import { gapsIn, type IndexRange, listRuns, type Run } from './runs.js';
-import { isStray } from './strays.js';
 
 export interface Timeline {
   readonly id: string;
@@ -35,7 +35,7 @@ export interface Timeline {
   /** A warning if the bucket refuses to hand out the rehearsal, which no restore needs. */
   readonly unreadRehearsal?: string | undefined;
   readonly notes: Notes;
-  /** Faults in the files that the survey has read. It reads no part, and few log files. */
+  /** Faults in the files that the listing has read. It reads no part, and few log files. */
   readonly problems: readonly ArchiveError[];
 }
 
@@ -49,7 +49,7 @@ export interface Catalog {
 
 /** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full is not listed. */
 export interface Recent {
-  /** Id of the only timeline to survey. The default is all. */
+  /** Id of the only timeline to list. The default is all. */
   readonly timeline?: string;
   /** An earlier result of listFulls() under the same keys. */
   readonly fulls?: readonly Full[];
@@ -94,7 +94,7 @@ export async function readTimelines(archive: Archive, signal?: AbortSignal): Pro
   return records.filter((record) => record !== undefined);
 }
 
-async function survey(
+async function listTimeline(
   archive: Archive,
   id: string,
   signal?: AbortSignal,
@@ -132,7 +132,7 @@ async function survey(
   return {
     id,
     record,
-    fulls: fulls.map((full) => ({ ...full, isStray: isUsable(full) && isStray(full, runs, fulls) })),
+    fulls: fulls.map((full) => ({ ...full, mayBeOfCopy: isUsable(full) && mayBeOfCopy(full, runs, fulls) })),
     runs,
     gaps: gapsIn(runs, Math.max(after, finished[0] ?? lastIndex), lastIndex),
     forks,
@@ -148,9 +148,9 @@ async function survey(
   };
 }
 
-/** Surveys one timeline with all of its log, as if the prefix held no other. */
+/** Lists one timeline with all of its log, as if the prefix held no other. */
 export async function readAlone(archive: Archive, id: string, signal?: AbortSignal): Promise<Timeline> {
-  return { ...(await survey(archive, id, signal)), children: [] };
+  return { ...(await listTimeline(archive, id, signal)), children: [] };
 }
 
 export async function readCatalog(archive: Archive, signal?: AbortSignal, recent?: Recent): Promise<Catalog> {
@@ -158,12 +158,12 @@ export async function readCatalog(archive: Archive, signal?: AbortSignal, recent
     recent?.timeline === undefined
       ? new Set([...(await recordedIds(archive, signal)), ...(await folderIds(archive, signal))])
       : [recent.timeline];
-  const surveys: Omit<Timeline, 'children'>[] = [];
-  for (const id of ids) surveys.push(await survey(archive, id, signal, recent));
-  surveys.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
-  const timelines = surveys.map((timeline) => ({
+  const listed: Omit<Timeline, 'children'>[] = [];
+  for (const id of ids) listed.push(await listTimeline(archive, id, signal, recent));
+  listed.sort((one, other) => (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0));
+  const timelines = listed.map((timeline) => ({
     ...timeline,
-    children: surveys.filter(({ record }) => record?.parent?.timeline === timeline.id).map(({ id }) => id),
+    children: listed.filter(({ record }) => record?.parent?.timeline === timeline.id).map(({ id }) => id),
   }));
   const highestRevision = Math.max(0, ...timelines.map((timeline) => timeline.highestRevision));
   return { url: archive.bucket.url, timelines, highestRevision };

@@ -23,8 +23,8 @@ export interface Full extends FullRef {
   readonly record?: StoredFullRecord;
   /** The reason why a full that has `done` cannot be used. */
   readonly problem?: ArchiveError;
-  /** See strays.ts. Only the catalog sets this field, because it needs the log. */
-  readonly isStray?: boolean;
+  /** See ownership.ts. Only the catalog sets this field, because it needs the log. */
+  readonly mayBeOfCopy?: boolean;
 }
 
 export interface UsableFull extends Full {
@@ -41,8 +41,8 @@ export function isFinished(full: Full): boolean {
 }
 
 /** True if the files are sound, but the state in them may be wrong. */
-export function isDoubted(full: Full): boolean {
-  return full.isStray === true || isContradicted(full);
+export function isSuspect(full: Full): boolean {
+  return full.mayBeOfCopy === true || isContradicted(full);
 }
 
 /** True if a check has found the full's member to differ. */
@@ -51,14 +51,14 @@ export function isContradicted(full: Full): boolean {
 }
 
 /** True if the full's state differs from another, and nothing has said which is right. The cluster's later states may then be wrong as well. */
-export function isDisputed(full: Full): boolean {
+export function isInConflict(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
 }
 
-/** No later check ends a dispute: equal members may share the wrong state, or have been equal only before it arose. */
-export function disputeWarning(disputed: readonly Full[], data: string): string | undefined {
-  if (disputed.length === 0) return undefined;
-  const names = disputed.map(({ name }) => name).join(' and ');
+/** No later check ends a conflict: equal members may share the wrong state, or have been equal only before it arose. */
+export function conflictWarning(conflicting: readonly Full[], data: string): string | undefined {
+  if (conflicting.length === 0) return undefined;
+  const names = conflicting.map(({ name }) => name).join(' and ');
   return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/continuous-backup.md#verify`;
 }
 

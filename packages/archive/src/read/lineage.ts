@@ -5,9 +5,9 @@ import { doneName, fullsFolder } from '../format/names.js';
 import { ANY_CLUSTER } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { type Full, isContradicted, isDisputed, isFinished } from './fulls.js';
+import { type Full, isContradicted, isFinished, isInConflict } from './fulls.js';
 
-export interface Kin {
+export interface OtherTimelines {
   /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
   readonly unrelated: readonly string[];
   /** Timelines that have branched from the own one. */
@@ -17,7 +17,7 @@ export interface Kin {
 type Link = Pick<TimelineRecord, 'id'> & { readonly parent?: { readonly timeline: string } | undefined };
 
 /** Compares the timelines of a prefix with a cluster's own, which need not be among `records` yet. */
-export function kinOf(records: readonly Link[], own: Link): Kin {
+export function otherTimelines(records: readonly Link[], own: Link): OtherTimelines {
   const parents = new Map([...records, own].map(({ id, parent }) => [id, parent?.timeline]));
   // A pruned parent still joins its children, because it is the root of each.
   const rootOf = (id: string): string | undefined => {
@@ -61,11 +61,11 @@ export function originsOf(
 
 /**
  * Returns the suspect fulls of the timeline's origins. No record says from which full a restore began, and an operator may choose any. A
- * dispute after the branch counts too, because the wrong state may be older than the full that has shown it.
+ * conflict after the branch counts too, because the wrong state may be older than the full that has shown it.
  */
-export function inheritedDisputes(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
+export function inheritedConflicts(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
   return originsOf(catalog, record).flatMap(({ timeline, index }) =>
-    timeline.fulls.filter((full) => isDisputed(full) || (full.index <= index && isContradicted(full))),
+    timeline.fulls.filter((full) => isInConflict(full) || (full.index <= index && isContradicted(full))),
   );
 }
 

@@ -4,9 +4,9 @@ import { describeMoment, describeTime, type Moment, momentOf } from '../common/m
 import type { Archive } from '../format/archive.js';
 import { doneName, type LogRef } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { doubtsOf } from './doubts.js';
+import { caveatsOf } from './caveats.js';
 import { chooseSide, forkError, type Side } from './forks.js';
-import { type Full, isContradicted, isDoubted, isFinished, isUsable, type UsableFull } from './fulls.js';
+import { type Full, isContradicted, isFinished, isSuspect, isUsable, type UsableFull } from './fulls.js';
 import {
   ancestorsOf,
   chooseTimeline,
@@ -17,8 +17,8 @@ import {
   requireSoleClaim,
   requireSuccession,
 } from './lineage.js';
+import { leaderOf } from './ownership.js';
 import { gapsIn } from './runs.js';
-import { leaderOf } from './strays.js';
 
 export type Target =
   | { readonly kind: 'latest' }
@@ -51,7 +51,7 @@ export interface Proof {
 export interface Plan {
   readonly timeline: Timeline;
   readonly full: UsableFull;
-  /** The full to start from if `full` cannot be read: the later one that was passed over as doubted, or else the one before. */
+  /** The full to start from if `full` cannot be read: the later one that was passed over as suspect, or else the one before. */
   readonly spareFull: UsableFull | undefined;
   /** The files to read. Each starts at or before the entry that follows the files before it. */
   readonly files: readonly PlannedLog[];
@@ -61,7 +61,7 @@ export interface Plan {
   readonly fork: ArchiveError | undefined;
   readonly proofs: readonly Proof[];
   /** Reasons why the state may not be the cluster's. */
-  readonly doubts: readonly string[];
+  readonly caveats: readonly string[];
   readonly warnings: readonly string[];
 }
 
@@ -107,7 +107,7 @@ function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Ti
 /** Adds to the error of a full how to restore without that full. */
 export function withoutFull(problem: ArchiveError, spare: UsableFull | undefined): ArchiveError {
   if (spare === undefined) return problem.after(undefined);
-  const advice = `${problem.message}; a restore that starts from the ${isDoubted(spare) ? 'doubted' : 'older'} full ${spare.name} does not need this file`;
+  const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'doubted' : 'older'} full ${spare.name} does not need this file`;
   return new ArchiveError(problem.kind, advice, { file: problem.file, lastGood: momentOf(spare.record) });
 }
 
@@ -135,11 +135,11 @@ function fullFor(
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  // The log before a chosen writer's stray is its opponent's.
+  // If the operator has chosen the full's writer, the log before the full is the other cluster's, and must not be replayed.
   const isChosen = writers.includes(leaderOf(full)) && !isContradicted(full);
-  if (!isDoubted(full) || isChosen) return full;
+  if (!isSuspect(full) || isChosen) return full;
   // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
-  const older = usable.findLast((one) => one.index < full.index && !isDoubted(one));
+  const older = usable.findLast((one) => one.index < full.index && !isSuspect(one));
   const isJoined =
     older !== undefined && !gapsIn(timeline.runs, older.index, full.index).some(({ first }) => first <= full.index);
   return isJoined ? older : full;
@@ -264,7 +264,7 @@ export async function planRead(
     ...(isAtFull ? { files: [], afterGap: undefined } : await filesFor(archive, full, side, signal)),
     fork,
     proofs: proofsOf(catalog, timeline, fulls, side),
-    doubts: [...doubtsOf(catalog, timeline, full, newestAt(timeline.fulls, target))],
+    caveats: [...caveatsOf(catalog, timeline, full, newestAt(timeline.fulls, target))],
     warnings: [...warningsOf(catalog, timeline, side, target)],
   };
 }

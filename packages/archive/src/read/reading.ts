@@ -24,7 +24,7 @@ export class Reading {
   /** Findings that do not stop a restore. Show them to the operator. */
   readonly warnings: readonly string[];
   /** The warnings which say that the state may not be the cluster's. */
-  readonly doubts: readonly string[];
+  readonly caveats: readonly string[];
   bytesRead = 0;
   /** The moment of the last batch, or of the full. */
   reached: Moment;
@@ -45,8 +45,8 @@ export class Reading {
     this.timeline = plan.timeline;
     this.full = { ...plan.full.record, name: plan.full.name };
     this.bytes = plan.files.reduce((sum, { bytes }) => sum + bytes, plan.full.bytes);
-    this.warnings = [...plan.doubts, ...plan.warnings];
-    this.doubts = plan.doubts;
+    this.warnings = [...plan.caveats, ...plan.warnings];
+    this.caveats = plan.caveats;
     this.reached = momentOf(this.full);
   }
 

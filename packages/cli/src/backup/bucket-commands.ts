@@ -48,7 +48,7 @@ export async function list(io: CliIo, flags: ListFlags): Promise<void> {
     const text = timelines.map((timeline) => timelineText(timeline, flags.fulls === true)).join('\n');
     print(io, flags, { url: catalog.url, timelines }, text);
     const { problem, reading } = await restorable(archive, catalog, { evidence: 'listed' });
-    warn(io, reading?.doubts ?? []);
+    warn(io, reading?.caveats ?? []);
     if (problem !== undefined) throw problem;
   });
 }
@@ -148,7 +148,7 @@ export async function prune(io: CliIo, flags: PruneFlags): Promise<void> {
     const timelines = ids.map((id) => timelineIn(catalog, id));
     if (flags.timeline !== undefined) {
       refuseLink(catalog, timelineIn(catalog, flags.timeline));
-      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.doubts ?? []);
+      warn(io, (await restorable(archive, catalog, { evidence: 'listed' })).reading?.caveats ?? []);
       warn(io, await lossesWithout(archive, catalog, timelineIn(catalog, flags.timeline)));
     }
     for (const { id, earliest, latest, bytes } of timelines) {

@@ -6,8 +6,8 @@ import {
   branchingDirectory,
   checkRestore,
   isGrowing,
+  LastSeen,
   noteLatest,
-  PlaceNote,
   type Rebuilt,
   rebuild,
   renew,
@@ -60,7 +60,7 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
       const renewed = await renew(read);
       const made = destination && (await write(read, destination, progress));
       if (destination !== undefined) {
-        await new PlaceNote(destination.dir, archive.bucket.url).write({
+        await new LastSeen(destination.dir, archive.bucket.url).write({
           timeline: read.replaced,
           uploadedIndex: catalog.timelines.find(({ id }) => id === read.replaced)?.lastIndex,
           generation: await archive.bucket.generation?.(),

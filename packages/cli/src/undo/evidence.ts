@@ -3,8 +3,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
   type Catalog,
+  holdsUpload,
+  isUnproven,
   openArchive,
-  reaches,
   readCatalog,
   readTimelines,
   type Timeline,
@@ -25,7 +26,7 @@ const CATALOG_MS_MAX = 60_000;
 /** Milliseconds between looks at a leader that is about to compare the backup with its log. */
 const STARTING_MS = 100;
 
-/** A place where the cluster has left entries behind in an earlier timeline. */
+/** A branch at which the cluster has left entries behind in an earlier timeline. */
 export interface Loss {
   readonly timeMs: number;
   /** The highest revision that both timelines may have. Undefined if the earlier one is gone or unreadable. */
@@ -47,7 +48,7 @@ export interface Evidence {
   /** A rollback before this moment would not show in the backup. */
   readonly uncompared?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
   /** The reason why the backup cannot show a rollback. */
-  readonly doubt?: string | undefined;
+  readonly caveat?: string | undefined;
 }
 
 /** A bucket that is down must not stop an undo from the history, so a failure is a warning. */
@@ -75,15 +76,15 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
     if (own === undefined)
       return {
         forces,
-        doubt: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
+        caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
     // The leader may be writing to another place, such as a bare mount point. A leader of release 0.6.0 names no writer.
     const upload = { timeline, index: uploadedIndex, writer };
-    const isCompared = uploadedIndex > 0 && (writer === undefined || (await reaches(archive, upload, signal)));
-    return { forces, doubt: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
+    const isCompared = uploadedIndex > 0 && (writer === undefined || (await holdsUpload(archive, upload, signal)));
+    return { forces, caveat: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
   } catch (error) {
     warn(io, [`the backup's notes of wrong clocks and lost writes were not read: ${(error as Error).message}`]);
-    return { forces, doubt: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
+    return { forces, caveat: status?.backup?.uploadedIndex === 0 ? UNCOMPARED : undefined };
   }
 }
 
@@ -102,7 +103,7 @@ async function readEvidence(archive: Archive, own: TimelineRecord, signal: Abort
     const others = catalog.timelines.filter(({ id }) => !ids.has(id));
     return { clocks, ...branchesOf(catalog, [...line], unchosen, others), uncompared: uncomparedOf(catalog, ids) };
   } catch (error) {
-    return { clocks, doubt: `the backup may show lost writes, but was not read: ${(error as Error).message}` };
+    return { clocks, caveat: `the backup may show lost writes, but was not read: ${(error as Error).message}` };
   }
 }
 
@@ -135,8 +136,6 @@ function branchesOf(
 /** Returns the first full after the last files that a leader could not compare with its log. */
 function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): Evidence['uncompared'] {
   const timeline = timelines.findLast(({ id, notes }) => ids.has(id) && notes.unprovenIndex > 0);
-  const full = timeline?.fulls.find(
-    ({ index, record }) => record !== undefined && index > timeline.notes.unprovenIndex,
-  );
+  const full = timeline?.fulls.find((one) => one.record !== undefined && !isUnproven(one, timeline.notes));
   return timeline && (full?.record ?? { timeMs: Number.POSITIVE_INFINITY, revision: Number.POSITIVE_INFINITY });
 }

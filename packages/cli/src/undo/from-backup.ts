@@ -1,6 +1,6 @@
 /** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
 import { setImmediate } from 'node:timers/promises';
-import { type Catalog, readCatalog, type Target } from '@quorate/archive';
+import { type Archive, type Catalog, holdsUpload, readCatalog, type Target } from '@quorate/archive';
 import type { MemberStatus } from '@quorate/replica';
 import { rebuild } from '@quorate/replica/backups';
 import { memberIdText } from '@quorate/server/common/member-id';
@@ -72,7 +72,7 @@ export async function readBackup(
         `${config.backupUrl} is not the backup of this cluster: ${cluster}, which is not there`,
       );
     }
-    await requireNoCopy(context, catalog, config.backupUrl ?? '', live);
+    await requireNoCopy(context, archive, catalog, config.backupUrl ?? '', live);
     const options = { catalog, timeline, progress: (done: number, total: number) => progress.set(done, total) };
     const rebuilt = await rebuild(archive, target, { ...options, uploaded: live.backup });
     if (target.kind === 'time') requireSoundDates(catalog, rebuilt);
@@ -109,15 +109,15 @@ export const UNCOMPARED =
  */
 async function requireNoCopy(
   context: Context,
+  archive: Archive,
   { timelines }: Catalog,
   url: string,
   before: MemberStatus,
 ): Promise<void> {
-  const { url: own = '', timeline, writer, uploadedIndex = 0 } = before.backup ?? {};
-  const { lastIndex = 0, runs = [], fulls = [] } = timelines.find(({ id }) => id === timeline) ?? {};
-  const ends = [...runs, ...fulls.map((full) => ({ ...full, last: full.index }))];
+  const { url: own = '', timeline = '', writer, uploadedIndex = 0 } = before.backup ?? {};
+  const { lastIndex = 0 } = timelines.find(({ id }) => id === timeline) ?? {};
   // A leader of release 0.6.0 names no writer.
-  const hasLastFile = writer === undefined || ends.some((end) => end.writer === writer && end.last >= uploadedIndex);
+  const hasLastFile = writer === undefined || (await holdsUpload(archive, { timeline, index: uploadedIndex, writer }));
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
   // The status has no URL for a user without the permission `monitor`.
   const writes =

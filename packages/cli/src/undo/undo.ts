@@ -141,16 +141,16 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       presentRevision,
     };
   };
-  const { doubtRevision, doubtRivals, doubtTime } = await import('./history-doubts.js');
+  const { checkRevision, checkRivals, checkTime } = await import('./check-moment.js');
   const flags = { envFile: options.envFile };
   const evidence = await (await import('./evidence.js')).evidenceOf(context, flags);
   const timeMs = options.at === undefined ? undefined : wholeSecond(options.at);
-  let isInDoubt = options.revision !== undefined && doubtRevision(context, evidence, options.revision);
+  let isInDoubt = options.revision !== undefined && checkRevision(context, evidence, options.revision);
   let revision: number | undefined;
   let shortfall: string;
   try {
     revision = (await revisionOf(context, options)) as number;
-    if (timeMs !== undefined) isInDoubt = await doubtTime(context, evidence, timeMs, revision);
+    if (timeMs !== undefined) isInDoubt = await checkTime(context, evidence, timeMs, revision);
     return { ...(await against('history', revision, store.kv.scan({ prefix, revision }))), isInDoubt };
   } catch (error) {
     if (error instanceof BeforeHistory) [shortfall, revision] = [error.message, undefined];
@@ -165,7 +165,7 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
       : ({ kind: 'revision', revision } as const);
   const past = await readBackup(context, { flags, target, prefix, shortfall }, progress);
   if (timeMs !== undefined)
-    isInDoubt ||= await doubtRivals(context, evidence, timeMs, (sinceMs) => past.timeMs < sinceMs);
+    isInDoubt ||= await checkRivals(context, evidence, timeMs, (sinceMs) => past.timeMs < sinceMs);
   // The cluster's own timeline may have other writes under an earlier timeline's revision.
   const byTime =
     past.isEarlierTimeline && target.kind === 'time' ? `--at ${new Date(target.timeMs).toISOString()}` : undefined;

@@ -70,7 +70,11 @@ function from(suspect: Suspect | undefined): string {
 }
 
 /** Returns the warning of a restore that has replayed a verdict on its full. Release 0.6.0 leaves no note of that in the bucket. */
-export function replayedDoubts({ name, index }: NamedFull, memberId: number, checks: readonly CheckRecord[]): string[] {
+export function replayedCaveats(
+  { name, index }: NamedFull,
+  memberId: number,
+  checks: readonly CheckRecord[],
+): string[] {
   const suspect = suspectAfter(index, memberId, checks);
   return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
 }

@@ -28,7 +28,7 @@ import { type CheckRecord, decodeCheckResult } from '../core/members/check-recor
 import { containsCommand } from '../core/state/command-version.js';
 import type { StateMachine } from '../core/state/state-machine.js';
 import type { BackupStatus } from '../member/interface/backup.js';
-import { replayedDoubts } from './blame.js';
+import { replayedCaveats } from './blame.js';
 import { entriesUntil } from './dates.js';
 import { userChangesLeftOut } from './left-out.js';
 import { loadFull, requireKnown } from './read-full.js';
@@ -102,10 +102,10 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     requireUploaded(options.uploaded, target, moment);
   const left = options.uploaded && leftBehind(catalog, options.timeline, reading, moment);
   if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
-  const doubts = replayedDoubts(reading.full, memberId, checks);
+  const caveats = replayedCaveats(reading.full, memberId, checks);
   const warnings = [
     ...reading.warnings,
-    ...doubts,
+    ...caveats,
     ...(options.restoresUsers === true && target.kind === 'revision' ? await userChangesLeftOut(reading, moment) : []),
     ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
   ];
@@ -124,7 +124,7 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
     highestRevision,
     newestTimeMs,
     isPastEnd,
-    isInDoubt: reading.doubts.length + doubts.length > 0,
+    isInDoubt: reading.caveats.length + caveats.length > 0,
     warnings,
   };
 }

@@ -1,5 +1,5 @@
 /** Mutants that make a backup lose moments, or give wrong ones, while an operator makes mistakes. */
-import { inArchive, type Mutant } from '../mutant.js';
+import { inArchive, inReplica, type Mutant, replicaTest } from '../mutant.js';
 
 const found = {
   bug: 'own',
@@ -26,5 +26,21 @@ export const backups: readonly Mutant[] = [
     name: 'old-copy-supersedes-backup',
     planted: 'restore: the timeline of an old copy of the disks replaces its parent, although nobody has chosen it',
     edits: [inArchive('read/lineage', 'parent.notes.unchosen.includes(child.id)', 'false')],
+  },
+  {
+    ...found,
+    kind: 'liveness',
+    name: 'locked-bucket-stops-uploads',
+    planted: 'upload: a refused repetition fails although the bucket has the same bytes',
+    edits: [inArchive('format/archive', 'Buffer.compare(stored, bytes) !== 0', 'true')],
+  },
+  {
+    bug: 'own',
+    kind: 'liveness',
+    name: 'retention-waits-for-space',
+    planted: 'retention: a new leader deletes nothing until a full bucket has taken its note',
+    test: replicaTest('member/upload/refusing-buckets'),
+    outOfReach: 'a simulated bucket gets room again by itself',
+    edits: [inReplica('member/upload/uploader', 'state.retention.poll();', '')],
   },
 ];

@@ -1,4 +1,7 @@
-/** A bucket in virtual time. During the storm it delays requests, fails them, loses their responses, and is sometimes down for a while. */
+/**
+ * A bucket in virtual time. During the storm it delays requests, fails them, loses their responses, and is sometimes down or full for a
+ * while. In some runs it refuses every overwrite, also after the storm.
+ */
 import { BucketError, MemoryBucket } from '@quorate/archive';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
@@ -25,7 +28,13 @@ export class FaultyBucket {
   readonly #lateChance: number;
   readonly #outageChance: number;
   readonly #overwritten: (name: string) => void;
+  readonly #isLocked: boolean;
+  readonly #fullChance: number;
+  /** Services report a lack of space as their own fault or as the client's. */
+  readonly #fullKind: 'unavailable' | 'denied';
   #downUntilMs = 0;
+  /** Deletions make room before the quota is lifted. */
+  #quota = { bytes: 0, untilMs: 0 };
 
   /** `periodMs` is the time between two uploads, by which all delays are measured. */
   constructor(world: Surroundings, periodMs: number, overwritten: (name: string) => void) {
@@ -37,6 +46,9 @@ export class FaultyBucket {
     this.#failChance = random.pick([0, 0.02, 0.15]);
     this.#lateChance = random.pick([0, 0.02, 0.1]);
     this.#outageChance = random.pick([0, 0.005, 0.02]);
+    this.#isLocked = random.chance(0.3);
+    this.#fullChance = random.pick([0, 0, 0.03]);
+    this.#fullKind = random.pick(['unavailable', 'denied'] as const);
   }
 
   clientOf(user: BucketUser): MemoryBucket {
@@ -46,9 +58,15 @@ export class FaultyBucket {
         if (!user.isAlive()) return;
         const fail = (): void => reject(new BucketError('unavailable', `${operation} ${name} failed`));
         this.#world.schedule.after(this.#drawDelayMs(), () => {
-          const outcome = this.#drawOutcome();
+          const isFull = operation === 'put' && this.#isFull();
+          const isLocked = operation === 'put' && this.#isLocked && this.files.has(name);
+          const outcome = isFull ? 'rejected' : this.#drawOutcome();
           this.counts[outcome] += 1;
-          this.#world.log.note('client', user.name, `bucket: ${operation} ${name}: ${outcome}`);
+          this.#world.log.note(
+            'client',
+            user.name,
+            `bucket: ${operation} ${name}: ${isFull ? 'full' : isLocked ? 'locked' : outcome}`,
+          );
           let respond = fail;
           try {
             const result = outcome === 'rejected' ? undefined : { value: perform() };
@@ -56,11 +74,22 @@ export class FaultyBucket {
           } catch {
             this.#overwritten(name);
           }
+          if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
+          if (isFull) respond = () => reject(new BucketError(this.#fullKind, `no space for ${name}`));
           const isSilent = outcome !== 'ok' && this.#random.chance(0.3);
           if (!isSilent) this.#world.schedule.after(this.#drawDelayMs(), () => user.enter(respond));
         });
       });
     return client;
+  }
+
+  #isFull(): boolean {
+    const { isStorm, schedule } = this.#world;
+    if (!isStorm) return false;
+    const usedBytes = (): number => [...this.files.values()].reduce((sum, { length }) => sum + length, 0);
+    if (schedule.nowMs >= this.#quota.untilMs && this.#random.chance(this.#fullChance))
+      this.#quota = { bytes: usedBytes(), untilMs: schedule.nowMs + this.#periodMs * this.#random.between(10, 80) };
+    return schedule.nowMs < this.#quota.untilMs && usedBytes() >= this.#quota.bytes;
   }
 
   /** A late request may arrive after its repetition, and after the files of the next leader. */

@@ -50,7 +50,7 @@ function drawLimits(random: Stream, { electionTicks, tickMs, stormMs }: Scenario
     partBytes: random.pick([2_048, 65_536]),
     fullMs: stormMs * random.pick([0.2, 1_000]),
     fullLogBytesMin: random.pick([16_384, 1_000_000_000]),
-    surveyMs: periodMs * random.pick([5, 50]),
+    bucketCheckMs: periodMs * random.pick([5, 50]),
     refusedMs: periodMs,
     retryMsMax: 2 * periodMs,
     timeoutMs: 4 * periodMs,

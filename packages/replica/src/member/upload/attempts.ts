@@ -9,26 +9,36 @@ import { type Archive, overdue, pauseAfter } from '@quorate/archive';
 import type { Clock, EventLoop } from '../../seams/index.js';
 import type { UploadLimits } from './limits.js';
 
-const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, doubtMs: Number.POSITIVE_INFINITY };
+const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, firstContactMs: Number.POSITIVE_INFINITY };
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
+
+interface Member {
+  readonly loop: EventLoop;
+  readonly counts: { errors: number };
+  readonly limits: UploadLimits;
+  changed(): void;
+}
+
+class BrokenInvariant extends Error {}
+
+/** Asserts a rule of docs/internals/invariants.md. A failure halts the uploader, and never the member [U6]. */
+export function invariant(holds: boolean, problem: string): asserts holds {
+  if (!holds) throw new BrokenInvariant(problem);
+}
 
 function nothing(): void {}
 
 export class Attempts {
-  readonly #loop: EventLoop;
-  readonly #limits: UploadLimits;
-  readonly #failed: () => void;
+  readonly #member: Member;
   /** Functions that end the waits and the requests in progress. */
   readonly #cancels = new Set<(reason: Error) => void>();
   /** The latest error of each request that is being repeated. */
   readonly #problems = new Map<object, string>();
   #ended: Error | undefined;
 
-  constructor(loop: EventLoop, limits: UploadLimits, failed: () => void) {
-    this.#loop = loop;
-    this.#limits = limits;
-    this.#failed = failed;
+  constructor(member: Member) {
+    this.#member = member;
   }
 
   get hasEnded(): boolean {
@@ -50,7 +60,7 @@ export class Attempts {
   /** Returns an archive whose requests outlast a bucket that is unavailable. */
   patient(archive: Archive, clock: Clock): Archive {
     return archive.retrying(
-      { ...this.#limits, ...FOR_EVER },
+      { ...this.#member.limits, ...FOR_EVER },
       {
         nowMs: () => clock.nowMs(),
         after: (forMs, fire) => this.#after(forMs, fire),
@@ -71,7 +81,7 @@ export class Attempts {
           if (this.hasEnded) throw error;
           this.#note(key, messageOf(error));
         }
-        await this.sleep(pauseAfter(failures, this.#limits));
+        await this.sleep(pauseAfter(failures, this.#member.limits));
       }
     } finally {
       this.#problems.delete(key);
@@ -80,7 +90,7 @@ export class Attempts {
 
   /** Runs a step that may take `extraMs` longer than a small request. Rejects when the time is over, even if the step ignores its signal. */
   once<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
-    return this.#run(step, this.#limits.timeoutMs + extraMs);
+    return this.#run(step, this.#member.limits.timeoutMs + extraMs);
   }
 
   #run<Result>(step: Request<Result>, limitMs?: number): Promise<Result> {
@@ -96,13 +106,14 @@ export class Attempts {
 
   #note(request: object, problem: string): void {
     this.#problems.set(request, problem);
-    this.#failed();
+    this.#member.counts.errors += 1;
+    this.#member.changed();
   }
 
   /** Starts a timer that does not outlive the leadership, and returns a function that stops it. */
   #after(forMs: number, fire: () => void): () => void {
     if (this.hasEnded) return nothing;
-    const timer = this.#loop.timer(fire);
+    const timer = this.#member.loop.timer(fire);
     const stop = (): void => {
       timer.stop();
       this.#cancels.delete(stop);
@@ -119,7 +130,7 @@ export class Attempts {
   /** Lets the member handle its inputs. */
   breathe(): Promise<void> {
     return this.#until((resolve) => {
-      this.#loop.soon(resolve);
+      this.#member.loop.soon(resolve);
       return nothing;
     });
   }
@@ -150,36 +161,23 @@ export class Attempts {
   }
 }
 
-type Task =
-  | 'takeover'
-  | 'place'
-  | 'log'
-  | 'chain'
-  | 'full'
-  | 'survey'
-  | 'prune'
-  | 'note'
-  | 'choice'
-  | 'clock'
-  | 'doubt';
-
-interface TaskContext {
-  readonly counts: { errors: number };
-  readonly limits: UploadLimits;
-  changed(): void;
-}
+type UploadTask = 'log' | 'full' | 'end-note' | 'clock-note' | 'suspect-note';
+type CheckTask = 'check' | 'check-ends' | 'check-ancestors' | 'destination';
+type Task = 'takeover' | UploadTask | CheckTask | 'retention';
 
 /** Runs the tasks of a leadership side by side, at most one of each kind. */
 export class Tasks {
   /** The error of a task that is pausing before it may start again. */
   fault: string | undefined;
   readonly #attempts: Attempts;
-  readonly #context: TaskContext;
+  readonly #member: Member;
+  readonly #halt: (error: Error) => void;
   readonly #running = new Set<Task>();
 
-  constructor(attempts: Attempts, context: TaskContext) {
+  constructor(attempts: Attempts, member: Member, halt: (error: Error) => void) {
     this.#attempts = attempts;
-    this.#context = context;
+    this.#member = member;
+    this.#halt = halt;
   }
 
   isRunning(task: Task): boolean {
@@ -192,20 +190,21 @@ export class Tasks {
     void this.#run(task, work);
   }
 
-  /** Requests are repeated inside `work`, so an error here is a bug or the end of the leadership. Neither may stop the member. */
+  /** Never rejects. A task that fails, such as a full that was given up, may start again after a pause. */
   async #run(task: Task, work: () => Promise<void>): Promise<void> {
-    const { counts, limits } = this.#context;
+    const { counts, limits } = this.#member;
     try {
       await work();
     } catch (error) {
       if (this.#attempts.hasEnded) return;
+      if (error instanceof BrokenInvariant) return this.#halt(error);
       counts.errors += 1;
       this.fault = messageOf(error);
-      this.#context.changed();
+      this.#member.changed();
       await this.#attempts.sleep(limits.retryMsMax).catch(() => {});
       this.fault = undefined;
     }
     this.#running.delete(task);
-    this.#context.changed();
+    this.#member.changed();
   }
 }

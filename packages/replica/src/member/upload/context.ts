@@ -1,33 +1,33 @@
 /** The things that the parts of the uploader share. */
 
-import type { Archive, SealedFile } from '@quorate/archive';
-import type { Entry } from '@quorate/raft';
+import {
+  type Archive,
+  type EndNote,
+  longestKeepMs,
+  type Moment,
+  type SealedFile,
+  type TimelineRecord,
+} from '@quorate/archive';
+import type { Entry, MemberId } from '@quorate/raft';
+import type { CheckRecord } from '../../core/members/check-record.js';
 import type { Replica } from '../../core/replica.js';
 import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '../../seams/index.js';
 import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
-import type { Attempts } from './attempts.js';
+import type { Attempts, Tasks } from './attempts.js';
 import type { Backlog } from './backlog.js';
-import type { Keeps } from './keeps.js';
+import type { LastSeen } from './last-seen.js';
 import type { UploadLimits } from './limits.js';
-import type { PlaceNote } from './place-note.js';
+import type { Report, UploadCounts } from './progress.js';
 
 export interface UploadSeams {
   readonly archive: Archive;
-  readonly placeNote?: Pick<PlaceNote, 'seen' | 'write'>;
+  readonly lastSeen?: Pick<LastSeen, 'seen' | 'write'>;
   readonly clock: Clock;
   readonly calendar: Calendar;
   readonly loop: EventLoop;
   readonly network: Pick<Network, 'send'>;
   readonly platform: Platform;
   readonly trace: Tracer;
-}
-
-/** Counts since the member's start. */
-export interface UploadCounts {
-  uploads: number;
-  uploadedBytes: number;
-  errors: number;
-  gaps: number;
 }
 
 /** The member's start. */
@@ -49,7 +49,8 @@ export interface MemberContext extends UploadSeams {
   readonly destination: string;
   readonly limits: UploadLimits;
   readonly backlog: Backlog;
-  readonly keeps: Keeps;
+  /** The other members' settings of `keepMs`, as far as they have sent them. */
+  readonly keeps: Map<MemberId, number | undefined>;
   readonly counts: UploadCounts;
   readonly start: Start;
   /** Proposes an entry. The proposal is dropped unless the member leads. */
@@ -58,9 +59,38 @@ export interface MemberContext extends UploadSeams {
   changed(): void;
 }
 
+/**
+ * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to lead. The notes of
+ * earlier leaders stand in for a member that has not been heard.
+ */
+export function longestKeepOf({ limits, replica, keeps }: MemberContext, notes: readonly EndNote[]): number {
+  return Math.max(limits.keepMs, ...replica.peers.map(({ id }) => keeps.get(id) ?? longestKeepMs(notes)));
+}
+
+export interface Leadership {
+  readonly term: number;
+  /** An index of this term. Earlier leaders have uploaded only entries before it [U1]. */
+  readonly firstIndex: number;
+  /** The random ids in the names of this leadership's files. The first is the usual one. */
+  readonly writers: [string, ...string[]];
+  /** True once the member is about to stop, or is deposed. */
+  isHurried: boolean;
+  /** The last entry of this leadership, once it is over. */
+  last: Moment | undefined;
+  /** The latest check that has found members to differ. A repair or the next check takes it out of the member directory. */
+  difference?: CheckRecord;
+}
+
 /** The context of one leadership. */
 export interface LeaderContext extends MemberContext {
   readonly attempts: Attempts;
+  readonly tasks: Tasks;
+  readonly leadership: Leadership;
+  readonly report: Report;
+  /** Asks for a bucket check before its time. */
+  checkSoon(): void;
+  /** Reports that a copy of the cluster has written to the timeline, which ends all jobs. */
+  foundCopy(timeline: TimelineRecord): void;
   /** Puts a file, and repeats that until it succeeds. */
   put(file: SealedFile): Promise<void>;
   /** Notes the verdicts of checks among entries that are about to be uploaded. */

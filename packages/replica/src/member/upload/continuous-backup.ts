@@ -15,10 +15,10 @@ import type { BackupStatus } from '../interface/backup.js';
 import { Announcer } from './announcer.js';
 import { Backlog } from './backlog.js';
 import type { MemberContext, UploadSeams } from './context.js';
-import { Keeps } from './keeps.js';
+import { destinationWarning } from './destination.js';
+import { savedUpload } from './last-seen.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
 import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
-import { otherPlace } from './survey.js';
 import { Uploader } from './uploader.js';
 
 const BUSY_LOOKS = 4;
@@ -83,7 +83,7 @@ export class ContinuousBackup {
       destination: options.destination,
       ids: { clusterId: options.clusterId, memberId: options.memberId },
       backlog: new Backlog(replica, seams, limits),
-      keeps: new Keeps(replica, limits.keepMs),
+      keeps: new Map(),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
       start: { index: replica.state.appliedIndex, timeline: replica.state.directory.timeline?.id },
       propose: (data) => {
@@ -132,15 +132,14 @@ export class ContinuousBackup {
     const { replica, clock, backlog, keeps, limits } = this.#context;
     const message = decodeProgress(frame.subarray(1));
     if (message === undefined || this.#isOver) return;
-    keeps.hear(from, message.keepMs);
+    keeps.set(from, message.keepMs);
     if (from !== replica.raft.leader) {
       if (message.noted && message.destination === this.#options.destination) this.#uploader?.hear(message.noted);
       return;
     }
     if (clock.nowMs() - this.#repliedMs >= limits.progressMs) {
       this.#repliedMs = clock.nowMs();
-      const { timeline, uploadedIndex: index, writer } = this.#context.placeNote?.seen ?? {};
-      this.#sendTo(from, { ...NOTHING, noted: timeline && index && writer ? { timeline, index, writer } : undefined });
+      this.#sendTo(from, { ...NOTHING, noted: savedUpload(this.#context.lastSeen?.seen) });
     }
     this.#heard = message;
     this.#heardMs = clock.nowMs();
@@ -154,12 +153,12 @@ export class ContinuousBackup {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
-    // The next leader cannot find out what this member has seen, because the uploads since have erased the evidence.
-    const place = this.#uploader === undefined && otherPlace(this.#context, earliestMs);
-    const isNew = place && progress.warning?.includes(place) !== true;
-    const warnings = [progress.warning, isNew && place, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
+    // A former leader keeps warning of an empty or older backup. Its uploads have made that backup look current to the next leader.
+    const own = this.#uploader === undefined && destinationWarning(this.#context, earliestMs);
+    const isNew = own && progress.warning?.includes(own) !== true;
+    const warnings = [progress.warning, isNew && own, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
     const warning = warnings.filter(Boolean).join('; ') || undefined;
-    const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.baselessForMs ?? 0);
+    const pendingMs = Math.max(backlog.pendingMs, this.#uploader?.unrestorableMs ?? 0);
     const dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
     const { url } = this.#options;
     return {
@@ -199,7 +198,7 @@ export class ContinuousBackup {
     const { problem, pendingMs } = this.status();
     const uploader = this.#uploader;
     const isOwed = replica.raft.role === 'leader' || uploader?.isComplete === false;
-    if (this.#isStopping && isOwed && (pendingMs > 0 || uploader?.hasKnownBase === false)) {
+    if (this.#isStopping && isOwed && (pendingMs > 0 || uploader?.hasSeenFull === false)) {
       const reason = uploader?.isFinished === false ? OUT_OF_TIME : NO_MAJORITY;
       trace.event('backup-incomplete', { pendingMs, problem: problem ?? reason });
     }
@@ -242,11 +241,11 @@ export class ContinuousBackup {
 
   /** Notes the progress from time to time, and before `finished` is called. */
   #note({ timeline, uploadedIndex, writer }: Progress, finished: (() => void) | undefined): void {
-    const { placeNote, clock, limits } = this.#context;
-    if (placeNote === undefined) return finished?.();
+    const { lastSeen, clock, limits } = this.#context;
+    if (lastSeen === undefined) return finished?.();
     if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#notedMs < limits.progressMs)) return;
     this.#notedMs = clock.nowMs();
-    void placeNote.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
+    void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
   }
 
   #pauseMs({ state }: Progress): number {

@@ -8,36 +8,33 @@
 import { createHash } from 'node:crypto';
 import type { FullRecord, FullRef, Leadership, Moment, PartRecord, TimelineRecord } from '@quorate/archive';
 import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
-import type { Replica } from '../../core/replica.js';
 import type { FrozenState } from '../../core/state/state-machine.js';
 import { SnapshotFramer } from '../../wal/format/snapshot-stream.js';
+import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 
 /** Milliseconds between two slices. A slice takes about one, so requests keep most of the member's time. */
 const SLICE_PAUSE_MS = 3;
 
-/** Whether the member's state may be wrong. The log is still right then, but a full would hand the fault on to every restore. */
-export function isInDoubt({ quarantine }: Replica): boolean {
-  return quarantine.isStateSuspect;
-}
-
 /**
- * Uploads the present state, whose mark is `moment`. Returns undefined if the full was given up, because its view held too much memory or
- * the state came into doubt. Retention removes the parts of such a full.
+ * Uploads the present state, whose mark is `moment`. Rejects if the full is given up, because its view held too much memory or
+ * the state has become suspect. `done` comes last, so readers ignore an unfinished full [U4], and retention removes its parts.
  */
 export async function uploadFull(
   context: LeaderContext,
   timeline: TimelineRecord,
   { writer, leadership }: { readonly writer: string; readonly leadership: Leadership },
   moment: Moment,
-): Promise<FullRecord | undefined> {
+): Promise<FullRecord> {
   const { replica, archive } = context;
   const { clusterVersion } = replica.state.store;
   const state = replica.freeze();
   try {
+    invariant(state.metadata.index === moment.index, '[U4] a full would hold another state than its name says');
     const parts = new Parts(context, { timeline: timeline.id, writer, index: moment.index }, state.bytesEstimate);
     const stateHash = await serialise(context, state, parts);
-    if (stateHash === undefined || isInDoubt(replica)) return undefined;
+    if (stateHash === undefined || replica.quarantine.isStateSuspect)
+      throw new Error('a full backup was given up, because it took too long or its state came into doubt');
     const { term } = state.metadata;
     const record = { ...moment, timeline, writer, leadership, term, clusterVersion, stateHash, parts: parts.stored };
     await context.put(await archive.sealDone(record));

@@ -5,7 +5,7 @@ import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS } from '../arguments/backup-options.
 const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;
 
-export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'doubtMs'> {
+export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'firstContactMs'> {
   /** Milliseconds between two log files. */
   readonly intervalMs: number;
   /** Milliseconds for which every revision stays restorable. */
@@ -22,8 +22,8 @@ export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'doubtMs'
   readonly fullMs: number;
   /** Bytes of log below which its size causes no full, however small the state is. */
   readonly fullLogBytesMin: number;
-  /** Milliseconds between two listings of the bucket. */
-  readonly surveyMs: number;
+  /** Milliseconds between two checks of the bucket. */
+  readonly bucketCheckMs: number;
   /** Milliseconds between two listings of a prefix that belongs to another cluster. */
   readonly refusedMs: number;
   /** Longest silence in milliseconds of a leader that uploads. Followers wait three times as long before they complain. */
@@ -40,7 +40,7 @@ export const UPLOAD_LIMITS: UploadLimits = {
   partBytes: PART_BYTES_MAX,
   fullMs: 24 * HOUR_MS,
   fullLogBytesMin: 64 * MiB,
-  surveyMs: HOUR_MS,
+  bucketCheckMs: HOUR_MS,
   refusedMs: 60_000,
   progressMs: 5_000,
 };

@@ -1,13 +1,12 @@
 /** Uploads applied entries as log files, strictly one after another, so that the bucket never has a hole before its last file. */
-import { LOG_ENTRIES_MAX, type LogFile, type LogLink, type Moment } from '@quorate/archive';
+import { LOG_ENTRIES_MAX, type LogLink, type Moment } from '@quorate/archive';
 import type { Entry } from '@quorate/raft';
 import type { Replica } from '../../core/replica.js';
+import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 
 /** Bytes of entries to copy between two inputs. A small entry counts as ENTRY_BYTES_MIN. */
 const SLICE_BYTES = 1024 * 1024;
-/** Number of entries at the end of a file that are compared with this member's log. */
-const COMPARED_MAX = 1_000;
 /** Number of entries that a leader uploads again for a reader to compare. */
 const REPEATED_MAX = 10_000;
 
@@ -20,7 +19,6 @@ export interface LogEnd extends Pick<Moment, 'index' | 'timeMs'> {
 export class LogUpload {
   readonly #context: LeaderContext;
   readonly #timeline: string;
-  readonly #writer: string;
   #end: LogEnd;
   #begunMs = Number.NEGATIVE_INFINITY;
   /** The log's `appendedBytes` when a file last took all entries. */
@@ -28,10 +26,9 @@ export class LogUpload {
   /** Bytes of entries uploaded so far. */
   bytes = 0;
 
-  constructor(context: LeaderContext, timeline: string, writer: string, end: LogEnd) {
+  constructor(context: LeaderContext, timeline: string, end: LogEnd) {
     this.#context = context;
     this.#timeline = timeline;
-    this.#writer = writer;
     this.#end = end;
     this.#takenBytes = context.replica.window.appendedBytes;
   }
@@ -50,18 +47,23 @@ export class LogUpload {
     return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
   }
 
-  /** Uploads one file with entries up to `last`, or fewer if they are many. Returns false if the entries are no longer in memory. */
-  async upload(last: Moment): Promise<boolean> {
-    const { replica, archive, clock } = this.#context;
+  /** Uploads one file with the leadership's applied entries, or fewer if they are many. Returns false if the entries are no longer in memory. */
+  async upload(): Promise<boolean> {
+    const { replica, archive, clock, backlog, leadership } = this.#context;
+    const last = leadership.last ?? backlog.mark();
+    const [writer] = leadership.writers;
     const { appendedBytes } = replica.window;
     const { clusterVersion } = replica.state.store;
     this.#begunMs = clock.nowMs();
     const content = await this.#gather(last);
     const mark = content?.marks.at(-1);
     if (content === undefined || mark === undefined) return false;
+    invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file would not continue the one before');
+    invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file would hold an entry that is not applied');
+    invariant((content.entries.at(-1)?.term ?? 0) <= leadership.term, '[U1] a log file would hold a later term');
     await this.#context.noteVerdicts(this.#timeline, content.entries);
     const previous = this.#end.file;
-    const file = await archive.sealLog(this.#timeline, this.#writer, { clusterVersion, previous, ...content });
+    const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });
     // The entries are dropped before the put, which may take hours.
     content.entries.length = 0;
     await this.#context.put(file);
@@ -81,7 +83,7 @@ export class LogUpload {
     for (const mark of backlog.marksWithin(this.#end.index, last)) {
       if (bytes >= limits.fileBytes || mark.index - this.#end.index > LOG_ENTRIES_MAX) break;
       while (next <= mark.index) {
-        if (!isAtHand(replica, next)) return undefined;
+        if (!isInMemory(replica, next)) return undefined;
         const slice = replica.raft.core.log.slice(next, SLICE_BYTES, mark.index);
         for (const entry of slice) {
           entries.push(entry);
@@ -98,37 +100,35 @@ export class LogUpload {
 }
 
 /**
- * Uploads the last entries up to `index` again, and returns the log that continues them. If the bucket's entries are those of a copied
- * cluster, the overlap shows a reader the fork. Returns undefined if the entries have left memory meanwhile.
+ * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A reader with both keys can
+ * then see whether a copy of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
  */
 export async function repeatedLog(
   context: LeaderContext,
   timeline: string,
-  writer: string,
   index: number,
 ): Promise<LogUpload | undefined> {
-  const { replica, backlog, limits } = context;
+  const { replica, backlog, limits, leadership } = context;
+  if (index >= (leadership.last?.index ?? Infinity)) return undefined;
   const { log: entries } = replica.raft.core;
   let start = index;
-  for (let bytes = 0; isAtHand(replica, start) && bytes < limits.fileBytes && index - start < REPEATED_MAX; start -= 1)
+  for (
+    let bytes = 0;
+    isInMemory(replica, start) && bytes < limits.fileBytes && index - start < REPEATED_MAX;
+    start -= 1
+  )
     bytes += entries.entry(start).data.length;
   // The file must end after `index`, or a reader with only the old key would meet it before the old files.
   backlog.dropMarks(index);
-  const log = new LogUpload(context, timeline, writer, { index: start, timeMs: 0 });
-  return (await log.upload(backlog.mark())) ? log : undefined;
+  const log = new LogUpload(context, timeline, { index: start, timeMs: 0 });
+  return (await log.upload()) ? log : undefined;
 }
 
 /** Whether the entries from `index` on are in the member's memory. */
-export function isAtHand({ raft }: Replica, index: number): boolean {
+export function isInMemory({ raft }: Replica, index: number): boolean {
   return index >= raft.core.log.firstIndex;
 }
 
-/** Whether a file has entries that this member has not applied, or has applied with other content. */
-export function contradicts(file: LogFile, { raft, state }: Replica): boolean {
-  if (file.last > state.appliedIndex) return true;
-  const { log } = raft.core;
-  return file.entries.slice(-COMPARED_MAX).some(({ index, term, data }) => {
-    if ((log.termAt(index) ?? term) !== term) return true;
-    return index >= log.firstIndex && Buffer.compare(log.entry(index).data, data) !== 0;
-  });
+export function gapAfter(index: number): string {
+  return `the entries after index ${index} left this member's memory before they were uploaded`;
 }

@@ -8,8 +8,8 @@ import { invalidArgument } from '../arguments/kinds.js';
 import type { BackupOptions } from '../interface/backup.js';
 import type { UploadSeams } from './context.js';
 import { ContinuousBackup, type ContinuousBackupOptions } from './continuous-backup.js';
+import { LastSeen } from './last-seen.js';
 import { UPLOAD_LIMITS } from './limits.js';
-import { PlaceNote } from './place-note.js';
 
 type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
 
@@ -22,11 +22,11 @@ export async function prepareBackup(
   hasTrace: boolean,
 ): Promise<StartBackup> {
   const destination = options.url.replace(/\/+$/, '');
-  const placeNote = new PlaceNote(dataDirectory, destination);
+  const lastSeen = new LastSeen(dataDirectory, destination);
   let replica: Replica | undefined;
   const lastGeneration = (): number | undefined => {
     const place = replica?.state.directory.places.find(({ url }) => url === destination);
-    const { generation } = placeNote.seen;
+    const { generation } = lastSeen.seen;
     return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
   };
   const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
@@ -45,7 +45,7 @@ export async function prepareBackup(
         destination,
         limits: { intervalMs, keepMs },
       },
-      { ...seams, archive, placeNote, trace: hasTrace ? seams.trace : warningTrace(url) },
+      { ...seams, archive, lastSeen, trace: hasTrace ? seams.trace : warningTrace(url) },
       driver,
     );
   };

@@ -2,7 +2,14 @@
 import type { Upload } from '@quorate/archive';
 import { type Check, hasShape, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
 import type { BackupStatus } from '../interface/backup.js';
-import type { UploadCounts } from './context.js';
+
+/** Counts since the member's start. */
+export interface UploadCounts {
+  uploads: number;
+  uploadedBytes: number;
+  errors: number;
+  gaps: number;
+}
 
 /** The state of the backup, as the member that uploads knows it. */
 export interface Progress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
@@ -19,25 +26,39 @@ type Subject =
   | 'rehearsal'
   | 'key'
   | 'parent-key'
-  | 'place'
-  | 'dispute'
-  | 'parent-dispute'
+  | 'destination'
+  | 'conflict'
+  | 'parent-conflict'
   | 'choice'
   | 'neighbours'
-  | 'prune'
+  | 'retention'
   | 'clock';
 
-/** The uploader's present warnings, one for each subject. */
-export class Warnings {
-  readonly #texts = new Map<Subject, string>();
+type DateName = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';
 
-  set(subject: Subject, text: string | undefined): void {
-    if (text === undefined) this.#texts.delete(subject);
-    else this.#texts.set(subject, text);
+/** The findings of a leader's jobs, from which its progress is made. They begin as the previous leader has left them. */
+export class Report {
+  uploadedIndex: number;
+  /** The writer of the file that reaches `uploadedIndex`, if that is known. */
+  writer: string | undefined;
+  dates: Partial<Record<DateName, number | undefined>>;
+  readonly #warnings = new Map<Subject, string>();
+
+  constructor(known: Progress | undefined) {
+    const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0, writer } = known ?? {};
+    this.uploadedIndex = uploadedIndex;
+    this.writer = writer;
+    this.dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
   }
 
-  get text(): string | undefined {
-    return [...this.#texts.values()].join('; ') || undefined;
+  /** Replaces or ends the warning about a subject. */
+  warn(subject: Subject, text: string | undefined): void {
+    if (text === undefined) this.#warnings.delete(subject);
+    else this.#warnings.set(subject, text);
+  }
+
+  get warning(): string | undefined {
+    return [...this.#warnings.values()].join('; ') || undefined;
   }
 }
 

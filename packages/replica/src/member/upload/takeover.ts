@@ -1,228 +1,117 @@
-/** The first steps of a leadership: settling the timeline, and finding the place where its log goes on. */
+/** The job of taking over: a new leader finds the end of its timeline in the bucket, asks whose files those are, and resumes after them. */
 import {
   ArchiveError,
-  type Full,
-  isFinished,
-  kinOf,
-  type LogFile,
-  type LogRef,
-  listFulls,
-  noteBranch,
+  isUsable,
   noteUnchosen,
   noteUnproven,
-  readNotes,
+  type OwnHistory,
+  otherTimelines,
+  ownerOf,
   readTimelines,
+  type Tail,
   type TimelineRecord,
 } from '@quorate/archive';
-import { encodePublication } from '../../core/members/directory.js';
-import type { Branch } from '../../core/members/timeline.js';
-import { REVISION_GAP } from '../../rebuild/revision-gap.js';
+import type { Entry } from '@quorate/raft';
+import { dateIn } from '../../core/state/command-version.js';
 import type { LeaderContext } from './context.js';
-import { isOfAnotherCopy, kinshipOfLog, readOrFault, withoutOwnTail } from './kinship.js';
-import { isAtHand, type LogEnd } from './log-upload.js';
-import { lastIndexOf, neighboursOf, newestFull, newestLog, orFault } from './survey.js';
+import { checkForOlderBackup, destinationWarning } from './destination.js';
+import { savedUpload } from './last-seen.js';
+import { gapAfter, isInMemory, LogUpload, repeatedLog } from './log-upload.js';
+import { ensureRecord, findTail, KEYLESS, type NoRecord } from './timeline-record.js';
 
-const KEYLESS =
-  'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
+const NOT_SHARED = 'the files of the previous leader are missing: do all members reach the same place?';
 
-export type Claim =
-  | { readonly kind: 'owned'; readonly record: TimelineRecord }
-  | { readonly kind: 'refused'; readonly problem: string }
-  /** The cluster had no timeline, and one has been proposed. */
-  | { readonly kind: 'proposed' };
+/** A timeline that the leader may continue. */
+export interface Accepted {
+  readonly kind: 'accepted';
+  readonly record: TimelineRecord;
+  readonly tail: Tail;
+  /** False if a copy of the cluster could have written the same files. */
+  readonly isProven: boolean;
+}
 
-/** Makes sure that the bucket has the record of the cluster's timeline, unless the prefix belongs to another cluster. */
-export async function claimTimeline(context: LeaderContext, hasHadUploads: boolean): Promise<Claim> {
-  const { replica, archive, attempts, ids } = context;
-  const { directory, appliedIndex } = replica.state;
-  const { timeline } = directory;
-  const branch = timeline === undefined ? directory.branchAt(appliedIndex) : timeline.parent;
-  const keyless = await keylessProblem(context, timeline?.id, branch?.id);
-  if (keyless !== undefined) return { kind: 'refused', problem: keyless };
-  const stored = timeline && (await attempts.repeated((signal) => orFault(archive.readTimeline(timeline.id, signal))));
-  if (stored !== undefined && !(stored instanceof ArchiveError)) return { kind: 'owned', record: stored };
-  const { revision } = replica.state.store;
-  const timeMs = await beginningOf(context, branch);
-  const recordWith = (lastIndex: number): TimelineRecord => ({
-    id: timeline?.id ?? archive.newId(),
-    clusterId: ids.clusterId,
-    parent: branch && { timeline: branch.id, index: branch.index, lastIndex },
-    timeMs,
-    revision,
-  });
-  if (stored === undefined) {
-    const { unrelated } = await attempts.repeated((signal) => neighboursOf(archive, recordWith(0), signal));
-    if (unrelated !== undefined) return { kind: 'refused', problem: unrelated };
+/** `shared`: the timeline has files that a copy of this cluster has written. */
+type Outcome = Accepted | NoRecord | { readonly kind: 'shared'; readonly record: TimelineRecord };
+
+/** The way in which uploads go on. `gap` says why some revisions cannot be restored, if that is so. */
+export type Resumption = { readonly gap?: string | undefined } & (
+  | { readonly kind: 'continue'; readonly log: LogUpload; readonly writer: string }
+  | { readonly kind: 'full-first'; readonly log?: LogUpload | undefined; readonly timeMsMin: number }
+);
+
+/** Writes nothing to a timeline that has its record, so it also succeeds in a full bucket. */
+export async function takeOver(context: LeaderContext): Promise<Outcome> {
+  const { replica, archive, attempts, report } = context;
+  await checkForOlderBackup(context);
+  const found = await attempts.repeated((signal) => ensureRecord(context, signal));
+  // The warning is logged now, because the first uploads make an empty or older backup look current.
+  report.warn('destination', destinationWarning(context));
+  context.changed();
+  if (found.kind !== 'recorded') return found;
+  const { record } = found;
+  const tail = await attempts.repeated((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
+  if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined)
+    return { kind: 'refused', problem: KEYLESS };
+  const own = { ...ownHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
+  const owner = await attempts.repeated((signal) => ownerOf(archive, tail, own, signal));
+  return owner === 'copy' ? { kind: 'shared', record } : { kind: 'accepted', record, tail, isProven: owner === 'own' };
+}
+
+export function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
+  const entryAt = (index: number): Entry | undefined =>
+    isInMemory(replica, index) ? replica.raft.core.log.entry(index) : undefined;
+  return {
+    appliedIndex: () => replica.state.appliedIndex,
+    termAt: (index) => replica.raft.entryTerm(index),
+    dataAt: (index) => entryAt(index)?.data,
+    dateAt: (index) => {
+      const entry = entryAt(index);
+      const second = entry?.type === 'normal' ? dateIn(entry.data) : undefined;
+      return second === undefined ? undefined : second * 1000;
+    },
+    nowMs: () => calendar.dateMs(),
+  };
+}
+
+/** Writes the notes that must precede this leader's uploads, and returns where those go on. */
+export async function resume(context: LeaderContext, { record, tail, isProven }: Accepted): Promise<Resumption> {
+  const { archive, attempts, report } = context;
+  // Without the note, the next leader would recognise this leader's files, and trust all before them.
+  if (!isProven) await attempts.repeated((signal) => noteUnproven(archive, record.id, tail.lastIndex, signal));
+  if (tail.lastIndex === 0) {
+    report.dates = {};
+    // A cluster may start again after its timeline was replaced and pruned. The old children must not pass for its successors.
+    await attempts.repeated(async (signal) => {
+      const { children } = otherTimelines(await readTimelines(archive, signal), record);
+      for (const child of children) await noteUnchosen(archive, record.id, child, signal);
+    });
   }
-  if (timeline === undefined) {
-    await proposeTimeline(context, branch);
-    return { kind: 'proposed' };
-  }
-  // Each full repeats the record. Without one, the parent's present end says nothing: the parent may have grown since this timeline began.
-  const copy = newestFull(await attempts.repeated((signal) => listFulls(archive, timeline.id, signal)))?.record
-    ?.timeline;
-  const notes = branch && (await attempts.repeated((signal) => readNotes(archive, branch.id, signal)));
-  const drafted = recordWith(notes?.branches.get(timeline.id) ?? branch?.index ?? 0);
-  const record = copy ?? { ...drafted, parent: drafted.parent && (await withoutOwnTail(context, drafted.parent)) };
-  // The timeline gets its own copy of the note, which must outlast a pruned parent.
-  if (notes?.unchosen.includes(timeline.id) === true)
-    await attempts.repeated((signal) => noteUnchosen(archive, timeline.id, timeline.id, signal));
-  const isMissed =
-    stored === undefined && copy === undefined && (hasHadUploads || timeline.id === context.start.timeline);
-  if (isMissed) {
-    context.start.missedMs ??= Math.floor(context.calendar.dateMs());
-    // Nothing here can show whether the cluster was rolled back before now.
-    await attempts.repeated((signal) => noteUnproven(archive, timeline.id, appliedIndex - 1, signal));
-  }
-  // A damaged record cannot be replaced, and must not stop uploads.
-  if (stored !== undefined) return { kind: 'owned', record };
-  return { kind: 'owned', record: await attempts.repeated((signal) => archive.ensureTimeline(record, signal)) };
+  return await resumptionAfter(context, record.id, tail);
 }
 
-/** A timeline that was pruned and comes back may end below its children's branches, which would then pass for its successors. */
-export async function disownChildren({ archive, attempts }: LeaderContext, record: TimelineRecord): Promise<void> {
-  const { children } = kinOf(await attempts.repeated((signal) => readTimelines(archive, signal)), record);
-  for (const child of children) await attempts.repeated((signal) => noteUnchosen(archive, record.id, child, signal));
-}
-
-/**
- * Returns the date from which times belong to the cluster's timeline, and not to its parent. A restored cluster may have taken writes long
- * before the bucket was in reach. Its dates begin with the first of them, because raising the revision has dropped the older ones.
- */
-async function beginningOf(context: LeaderContext, branch: Branch | undefined): Promise<number> {
-  const { replica, archive, attempts, calendar, ids } = context;
-  const parent = branch && (await attempts.repeated((signal) => orFault(archive.readTimeline(branch.id, signal))));
-  const nowMs = Math.floor(calendar.dateMs());
-  if (parent === undefined || parent instanceof ArchiveError || parent.clusterId === ids.clusterId) return nowMs;
-  const { compactRevision, dates } = replica.state.store;
-  const isRaised = compactRevision >= parent.revision + REVISION_GAP;
-  return isRaised ? Math.min(nowMs, Math.max(parent.timeMs + 1, dates.earliestMs ?? nowMs)) : nowMs;
-}
-
-/** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */
-async function keylessProblem(
-  { archive, attempts }: LeaderContext,
-  own: string | undefined,
-  parent: string | undefined,
-): Promise<string | undefined> {
-  if (archive.keyId !== undefined) return undefined;
-  const line = new Set([own, parent]);
-  for (const id of line) {
-    if (id === undefined) continue;
-    const fulls = await attempts.repeated((signal) => listFulls(archive, id, signal));
-    const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
-    const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
-    if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
-    if (newest !== undefined) return newest.record === undefined ? KEYLESS : undefined;
-    if (id === own) continue;
-    const record = await attempts.repeated((signal) => orFault(archive.readTimeline(id, signal)));
-    if (!(record instanceof ArchiveError)) line.add(record?.parent?.timeline);
-  }
-  return undefined;
-}
-
-/** The note of the parent's end comes first, because another leader may have to write the record. */
-export async function proposeTimeline(
-  context: LeaderContext,
-  parent: Branch | undefined,
-  id: string = context.archive.newId(),
-): Promise<void> {
-  const { archive, attempts } = context;
-  if (parent !== undefined) {
-    const lastIndex = await attempts.repeated((signal) => lastIndexOf(archive, parent, signal));
-    if (lastIndex > parent.index)
-      await attempts.repeated((signal) => noteBranch(archive, parent.id, id, lastIndex, signal));
-  }
-  context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
-}
-
-/** How the log goes on in a timeline that the cluster keeps. */
-type Resumption =
-  /** `writer` has written the file at `end`. `gap` is set if the log continues a full that the earlier log does not reach. */
-  | {
-      readonly kind: 'continue';
-      readonly end: LogEnd;
-      readonly writer: string;
-      readonly gap?: string | undefined;
-    }
-  /** A full must come first. `gap` is the reason, unless the timeline is empty. No mark may be earlier than `timeMs`. */
-  | { readonly kind: 'anew'; readonly gap: string | undefined; readonly timeMs: number }
-  /** The bucket's entries up to `index` are under another key. Only a reader with both keys can compare them with this member's. */
-  | { readonly kind: 'unread'; readonly index: number };
-
-export type Continuation =
-  /** `foundIndex` is the timeline's last index in the bucket. */
-  | (Resumption & { readonly foundIndex: number })
-  /** The bucket has entries that this cluster has not written. */
-  | { readonly kind: 'fork' }
-  | { readonly kind: 'refused'; readonly problem: string };
-
-/** Finds the end of the timeline in the bucket, and compares it with this member's log. `knownWriter` is that of the previous leader. */
-export async function findContinuation(
-  context: LeaderContext,
-  timeline: string,
-  knownWriter: string | undefined,
-): Promise<Continuation> {
-  const { replica, archive, attempts } = context;
-  const near = replica.state.appliedIndex;
-  const listed = await attempts.repeated((signal) => newestLog(archive, timeline, near, signal));
-  const found = listed && (await readOrFault(context, listed));
-  const [file, unread] = found instanceof ArchiveError ? [undefined, found] : [found, undefined];
-  if (unread?.kind === 'wrong-key' && archive.keyId === undefined) return { kind: 'refused', problem: KEYLESS };
-  const index = listed?.last ?? 0;
-  const compared = unread?.kind === 'plain' && listed !== undefined ? await readPlain(context, listed) : file;
-  const kinship = compared === undefined ? 'unproven' : await kinshipOfLog(context, compared);
-  if (index > replica.state.appliedIndex || kinship === 'other') return { kind: 'fork' };
-  const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
-  const full = newestFull(fulls)?.record;
-  // A log file does not vouch for a later full, which a copy may have written after a gap.
-  const finished = fulls.findLast(isFinished);
-  const last = Math.max(index, finished?.index ?? 0);
-  const lastWriter = last > index ? finished?.writer : listed?.writer;
-  const isProven = kinship === 'own' && lastWriter === listed?.writer;
-  if (full !== undefined && (!isProven || full.index > index) && isOfAnotherCopy(context, full))
-    return { kind: 'fork' };
-  // The note precedes every upload, because a later leader would take these uploads as a proof.
-  if (last > 0 && !isProven && lastWriter !== knownWriter)
-    await attempts.repeated((signal) => noteUnproven(archive, timeline, last, signal));
-  return { ...resumptionOf(context, listed, found, fulls), foundIndex: last };
-}
-
-function resumptionOf(
-  { replica }: LeaderContext,
-  listed: LogRef | undefined,
-  found: LogFile | ArchiveError | undefined,
-  fulls: readonly Full[],
-): Resumption {
-  const [file, unread] = found instanceof ArchiveError ? [undefined, found] : [found, undefined];
-  const [index, full] = [listed?.last ?? 0, newestFull(fulls)?.record];
+/** Continues the last log file, or else the last full, if the entries that follow are still in memory. */
+async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): Promise<Resumption> {
+  const { replica, report } = context;
+  const file = tail.file instanceof ArchiveError ? undefined : tail.file;
+  const full = tail.fulls.findLast(isUsable)?.record;
+  const index = tail.log?.last ?? 0;
   const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
-  if (listed !== undefined && file !== undefined && isAtHand(replica, file.last + 1)) {
-    return {
-      kind: 'continue',
-      end: { index: file.last, timeMs, file: { name: file.name, sha256: file.sha256 } },
-      writer: listed.writer,
-    };
+  if (file !== undefined && isInMemory(replica, index + 1)) {
+    const { name, sha256, writer } = file;
+    return { kind: 'continue', log: new LogUpload(context, id, { index, timeMs, file: { name, sha256 } }), writer };
   }
-  if (unread !== undefined && (full?.index ?? 0) < index) {
-    const isRepeatable = unread.kind === 'wrong-key' && isAtHand(replica, index);
-    return isRepeatable ? { kind: 'unread', index } : { kind: 'anew', gap: unread.message, timeMs: 0 };
+  if (tail.file instanceof ArchiveError && (full?.index ?? 0) < index) {
+    if (tail.file.kind === 'wrong-key' && isInMemory(replica, index))
+      return { kind: 'full-first', log: await repeatedLog(context, id, index), timeMsMin: 0 };
+    return { kind: 'full-first', gap: tail.file.message, timeMsMin: 0 };
   }
-  if (full !== undefined) {
-    const logged = listed?.last ?? fulls.find(({ record }) => record !== undefined)?.index ?? full.index;
+  if (full !== undefined && isInMemory(replica, full.index + 1)) {
+    const logged = tail.log?.last ?? tail.fulls.find(isUsable)?.index ?? full.index;
     const gap = logged < full.index ? gapAfter(logged) : undefined;
-    if (isAtHand(replica, full.index + 1))
-      return { kind: 'continue', end: { index: full.index, timeMs: full.timeMs }, writer: full.writer, gap };
+    return { kind: 'continue', log: new LogUpload(context, id, full), writer: full.writer, gap };
   }
   const last = Math.max(index, full?.index ?? 0);
-  return { kind: 'anew', gap: last === 0 ? undefined : gapAfter(last), timeMs: Math.max(timeMs, full?.timeMs ?? 0) };
-}
-
-async function readPlain({ archive, attempts }: LeaderContext, log: LogRef): Promise<LogFile | undefined> {
-  const file = await attempts.repeated((signal) => orFault(archive.withoutKeys().readLog(log, signal)));
-  return file instanceof ArchiveError ? undefined : file;
-}
-
-export function gapAfter(index: number): string {
-  return `the entries after index ${index} left this member's memory before they were uploaded`;
+  if (last > 0) return { kind: 'full-first', gap: gapAfter(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
+  // A directory that the members do not share is empty at each new leader.
+  return { kind: 'full-first', gap: report.uploadedIndex > 0 ? NOT_SHARED : undefined, timeMsMin: 0 };
 }

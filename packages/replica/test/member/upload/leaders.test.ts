@@ -5,7 +5,7 @@ import { setImmediate } from 'node:timers/promises';
 import { BackupKey, BucketError, type Interceptor, listFulls, MemoryBucket, planRetention } from '@quorate/archive';
 import { encodeCommand, putOf, rangeOf, SYSTEM } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
-import { Doubts } from '../../../src/member/upload/doubts.js';
+import { SuspectFulls } from '../../../src/member/upload/suspect-fulls.js';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { verify } from '../../../src/rebuild/verify.js';
 import type { VirtualMember } from '../../core/virtual-cluster.js';
@@ -107,7 +107,7 @@ for (const [name, intercept, problem] of [
   });
 }
 
-test('a leader that dies during the first full is followed by one that takes it again', async () => {
+test('[U4] a leader that dies during the first full is followed by one that takes it again', async () => {
   const backed = new BackedUpCluster({ size: 3 });
   backed.bucket.intercept = (operation, name, perform) =>
     (name.endsWith('/done') ? failing : working)(operation, name, perform);
@@ -120,8 +120,8 @@ test('a leader that dies during the first full is followed by one that takes it 
   await backed.assertRestores();
 });
 
-test('a leader that stops uploads the rest of its term, and its successor sees no second writer in that', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 20_000, surveyMs: 1_000 } });
+test('[U1] a leader that stops uploads the rest of its term, and its successor sees no second writer in that', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { intervalMs: 20_000, bucketCheckMs: 1_000 } });
   await backed.write(3, 1_000);
   const { leader } = backed;
   const backup = backed.backupOf(leader);
@@ -272,7 +272,7 @@ test('a full of a leader that is later found to differ is followed by a sound on
   assert.deepEqual(plan.fulls, []);
 });
 
-test('a leader gives up its full when it is found to differ', async () => {
+test('[U4] a leader gives up its full when it is found to differ', async () => {
   const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 5_000 } });
   const { leader, bucket } = backed;
   leader.halted = () => backed.cluster.after(0, () => leader.kill());
@@ -362,7 +362,7 @@ test('a check without a majority disputes the fulls', async () => {
 
 test('a verdict from an outage of the bucket is noted by a leader that has never seen it in force', async (t) => {
   // A repair takes the verdict out of the state before the next leader looks.
-  t.mock.method(Doubts.prototype, 'look', () => {});
+  t.mock.method(SuspectFulls.prototype, 'look', () => {});
   const backed = await BackedUpCluster.started({ size: 3 });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
@@ -377,7 +377,7 @@ test('a verdict from an outage of the bucket is noted by a leader that has never
 });
 
 test('two fulls that disagree stay disputed, whatever later fulls and checks say', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 20_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { fullMs: 20_000, bucketCheckMs: 3_000 } });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
   await backed.uploaded();
@@ -404,7 +404,7 @@ test('a member that has never restarted warns if it leads and finds a bare mount
 });
 
 test('a difference that derails the replay is a dispute too, and a child timeline inherits it', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader, cluster } = backed;
   leader.put('key', 'value');
   await backed.uploaded();

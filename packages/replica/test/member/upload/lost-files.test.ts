@@ -7,12 +7,12 @@ import { verify } from '../../../src/rebuild/verify.js';
 import { BackedUpCluster, restored } from './support.js';
 
 test('every member knows the date of the last rehearsal', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 2_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
   await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
   await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
 });
 
-test('an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
+test('[U2] an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
   const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
   await backed.write(2, 1_500);
   backed.bucket.files.clear();
@@ -50,7 +50,7 @@ test('a deletion that goes on after the new full is noticed within a minute too'
   await backed.assertRestores();
 });
 
-test('a full does not count if the bucket was emptied during its upload', async () => {
+test('[U2] a full does not count if the bucket was emptied during its upload', async () => {
   const backed = new BackedUpCluster();
   const { bucket } = backed;
   const working = bucket.intercept;
@@ -66,7 +66,7 @@ test('a full does not count if the bucket was emptied during its upload', async 
 });
 
 test('a rehearsal that the members may not read is only a warning', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   backed.bucket.intercept = async (_operation, name, perform) => {
     if (name.includes('/verified/')) throw new BucketError('denied', 'EACCES');
     return perform();
@@ -76,7 +76,7 @@ test('a rehearsal that the members may not read is only a warning', async () => 
 });
 
 test('a member that starts at a bare mount point warns until the disk is back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
   const { leader, bucket } = backed;
   await backed.write(1, 1_500);
   leader.kill();
@@ -97,7 +97,7 @@ test('a member that starts at a bare mount point warns until the disk is back', 
 });
 
 test('the earliest moment follows a bucket that is emptied while retention runs', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, surveyMs: 60_000 } });
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 60_000 } });
   const deleting: string[] = [];
   backed.bucket.intercept = async (operation, name, perform) => {
     if (operation !== 'delete' || name.includes('_notes')) return perform();
@@ -116,7 +116,7 @@ for (const [folder, writes] of [
   ['/log/', 2],
 ] as const) {
   test(`the leader takes a full once a rehearsal has failed at ${folder}`, async () => {
-    const backed = await BackedUpCluster.started({ limits: { surveyMs: 3_000 } });
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
     await backed.write(writes, 1_500);
     backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
     await assert.rejects(verify(backed.archive), { kind: 'damaged' });
@@ -136,7 +136,7 @@ test("a replica of a live bucket restores, although it lacks the last files and 
 });
 
 test('the date of a rehearsal on a machine whose clock was ahead does not count, and does not stay', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   const { timeline = '' } = backed.status();
   for (const [timeMs, expected] of [
     [8e12, undefined],
@@ -159,7 +159,7 @@ test('no restore takes a full that lacks its hash, and a rehearsal says if it ca
 });
 
 test('a rehearsal clears only the notes of the files that it has read', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, bucketCheckMs: 3_000 } });
   await backed.write(8, 1_000);
   for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
   assert.equal((await verify(backed.archive)).warnings.length, 2);
@@ -170,7 +170,7 @@ test('a rehearsal clears only the notes of the files that it has read', async ()
 });
 
 test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, bucketCheckMs: 3_000 } });
   await backed.write(1);
   await backed.until(() => backed.fulls === 2);
   for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))

@@ -46,7 +46,7 @@ test('renewals of leases wait longer, and count as no pending write', async () =
 });
 
 test('a leader lists when it begins, and then once a period, whatever it uploads', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 12_000 } });
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 12_000 } });
   await backed.run(1_000);
   const { list } = backed.bucket.requests;
   assert.ok(list <= 12, `${list} listings at the first start`);
@@ -56,8 +56,8 @@ test('a leader lists when it begins, and then once a period, whatever it uploads
   assert.equal(backed.bucket.requests.list, list + 6);
 });
 
-test('a new leader does not list the log before a full that a survey has seen', async () => {
-  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000, surveyMs: 4_000 } });
+test('a new leader does not list the log before a full that a bucket check has seen', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 5_000, bucketCheckMs: 4_000 } });
   await backed.write(12, 1_000);
   await backed.uploaded();
   // Three pages of old files.

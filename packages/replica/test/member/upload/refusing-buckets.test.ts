@@ -37,3 +37,27 @@ test('a refused upload stays an error unless the bucket has the same bytes', asy
     await assert.rejects(archive.put(file), /locked/);
   }
 });
+
+for (const [size, kind] of [
+  [1, 'unavailable'],
+  [3, 'denied'],
+] as const)
+  test(`[U5] a shorter retention frees a full bucket that is ${kind} for writes, with ${size} members`, async () => {
+    // The small log leaves the restarted members nothing to compare, so the new leader owes the bucket a note.
+    const settings = { limits: { logMemoryStepBytes: 64 }, snapshotLogBytesMin: 1_024 };
+    const backed = await BackedUpCluster.started({ size, settings, limits: { fullMs: 2_000, renewalsMs: 5_000 } });
+    const { bucket, cluster } = backed;
+    const [oldest = ''] = backed.names('/done');
+    await backed.write(8, 1_000);
+    bucket.intercept = async (operation, _name, perform) => {
+      if (operation === 'put' && bucket.files.has(oldest)) throw new BucketError(kind, 'no space');
+      return perform();
+    };
+    await backed.write(100, 20, 'v'.repeat(200));
+    for (const member of cluster.members) backed.configure(member, { limits: { keepMs: 1_000 } });
+    for (const member of cluster.members) member.kill();
+    for (const member of cluster.members) member.start();
+    await backed.uploaded();
+    assert.equal(backed.names('/unproven-').length, 1);
+    await backed.assertRestores();
+  });

@@ -5,11 +5,11 @@ import { BucketError } from '@quorate/archive';
 import { SnapshotFramer } from '../../../src/wal/format/snapshot-stream.js';
 import { BackedUpCluster, restored } from './support.js';
 
-const BRIEF = { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 };
+const BRIEF = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
 
 test('pruning deletes old files, and every moment of the window can still be restored', async () => {
   const keepMs = 10_000;
-  const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { keepMs, fullMs: 4_000, bucketCheckMs: 3_000 } });
   const [oldest = ''] = backed.names('/done');
   for (const lease of [1n, 2n]) backed.leader.grant(lease, 600);
   backed.leader.put('leased', '', 2n);
@@ -30,7 +30,7 @@ test('pruning deletes old files, and every moment of the window can still be res
 });
 
 test('a clock that jumps far ahead does not prune the window, and leaves a warning when it is set back', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 4_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 60_000, fullMs: 4_000, bucketCheckMs: 3_000 } });
   await backed.write(8, 2_100);
   const files = backed.names('');
   backed.leader.dateErrorMs = 365 * 86_400_000;
@@ -46,7 +46,7 @@ test('a clock that jumps far ahead does not prune the window, and leaves a warni
 });
 
 test('a bucket that refuses deletions causes only a warning', async () => {
-  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 } });
   backed.bucket.intercept = async (operation, _name, perform) => {
     if (operation === 'delete') throw new BucketError('denied', 'the file is locked');
     return perform();

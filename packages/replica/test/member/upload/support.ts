@@ -157,7 +157,7 @@ export class BackedUpCluster {
 
   #attach(member: VirtualMember): void {
     const { destination, keys, bucket, limits, seen } = this.#own.get(member) as Own;
-    const note = seen && { placeNote: { seen, write: async (more: object) => void Object.assign(seen, more) } };
+    const note = seen && { lastSeen: { seen, write: async (more: object) => void Object.assign(seen, more) } };
     const { driver, seams, id, settings } = member;
     assert.ok(driver && seams);
     const { clusterVersionMax = VERSIONS.highest } = settings;

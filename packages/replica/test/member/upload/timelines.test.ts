@@ -20,7 +20,7 @@ import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
 
-test('a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
+test('[U3] a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
   const first = await BackedUpCluster.started();
   const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedMs: 5_000 } });
   await second.write(3, 1_000);
@@ -37,7 +37,7 @@ for (const [name, isChild, warning] of [
   ['a stranger that came later', false, /of another cluster/],
 ] as const) {
   test(`a cluster warns of ${name}, and goes on`, async () => {
-    const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
     const { timeline = '' } = backed.status();
     const parent = isChild ? { timeline, index: 1, lastIndex: 1 } : undefined;
     await backed.archive.ensureTimeline({ id: OTHER, clusterId: 1, parent, timeMs: 0, revision: 1 });
@@ -119,8 +119,8 @@ test("a forced member's uncommitted entries do not hide what the old cluster wri
   await backed.assertRestores({ timeline: parent });
 });
 
-test('a cluster that finds a second writer in its timeline leaves it', async () => {
-  const backed = await BackedUpCluster.started({ limits: { surveyMs: 2_000 } });
+test('[U3] a cluster that finds a second writer in its timeline leaves it', async () => {
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
   await backed.write(2, 1_000);
   const { timeline = '', uploadedIndex: index } = backed.status();
   const { archive } = backed;
@@ -166,8 +166,8 @@ for (const [name, part] of [
   ['a log file', '/log/'],
   ['every file', ''],
 ] as const) {
-  test(`the survey notices the loss of ${name}, and takes a full`, async () => {
-    const backed = await BackedUpCluster.started({ limits: { surveyMs: 6_000 } });
+  test(`the bucket check notices the loss of ${name}, and takes a full`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 6_000 } });
     await backed.write(3, 1_500);
     for (const lost of backed.names(part).slice(0, part === '' ? undefined : 1)) backed.bucket.files.delete(lost);
     await backed.run(5_000);
@@ -177,7 +177,7 @@ for (const [name, part] of [
 }
 
 const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
-const BRIEF = { keepMs: 1_000, fullMs: 2_000, surveyMs: 3_000 };
+const BRIEF = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
 
 function restartWith(backed: BackedUpCluster, key: BackupKey): void {
   const { leader } = backed;
@@ -489,7 +489,7 @@ test('the entries that a leader with a wrong key uploads again leave the old mom
 });
 
 test('a child whose clock was behind at its start notes the times that it shares with its parent', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { surveyMs: 3_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
   const { leader } = backed;
   await backed.write(2, 1_500);
   leader.dateErrorMs = -3_600_000;

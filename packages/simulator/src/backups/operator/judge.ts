@@ -5,6 +5,7 @@
  *   operator has taken its files away. The restore may need a choice of timeline, writer, full or key.
  * - `right state`: a restore or an undo gives the model's state at the requested moment, or refuses. A restore of the latest moment lacks
  *   no reported write, except one that an operator has given up by restoring another cluster.
+ * - `goes on`: no uploader breaks an invariant, and none still fails long after the storm.
  */
 import {
   Archive,
@@ -48,7 +49,7 @@ export class Judge {
   readonly #clusters: readonly Cluster[];
   #reports: Report[] = [];
   readonly #firstReportMs = new Map<Cluster, number>();
-  /** True once files have vanished under the members. A leader learns of that only by its next survey. */
+  /** True once files have vanished under the members. A leader learns of that only by its next bucket check. */
   #isDisturbed = false;
   /** True once the operator has destroyed the only evidence that nobody chose a timeline. */
   #isNoteLost = false;
@@ -71,10 +72,12 @@ export class Judge {
       this.#isNoteLost ||= [...this.#site.bucket.files.keys()].some((name) => name.includes('left-'));
   }
 
-  /** Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a survey. */
+  /** Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a bucket check. */
   async listen(cluster: Cluster, isSettled: boolean = false): Promise<void> {
     const { backup, driver } = cluster.leader?.process ?? {};
-    const { state, pendingMs, timeline } = backup?.status() ?? {};
+    const { state, problem = '', pendingMs, timeline } = backup?.status() ?? {};
+    const isStuck = problem.startsWith('a bug') || (isSettled && state === 'failing');
+    require(!isStuck, 'goes on', () => `${cluster.name}: ${problem}`);
     const version = cluster.model.versions.find(({ revision }) => revision === driver?.replica.state.store.revision);
     if (state !== 'ok' || pendingMs !== 0 || timeline === undefined || version === undefined) return;
     const report = { cluster, timeline, version, dateMs: this.#site.dateMs };

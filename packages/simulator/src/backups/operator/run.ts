@@ -17,7 +17,7 @@ import { ACTS, type Act, Operator } from './operator.js';
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 const ROUND_MS = 500;
 const STORM_ROUNDS = 56;
-/** Rounds after the storm: enough for the late requests, a restart, two surveys and a full. */
+/** Rounds after the storm: enough for the late requests, a restart, two bucket checks and a full. */
 const CALM_ROUNDS = 32;
 /** A cluster that is alive but idle may lose its timeline to prune, and needs the remaining rounds to notice that. */
 const PRUNE_ROUNDS = STORM_ROUNDS + 14;
@@ -47,7 +47,7 @@ function drawLimits(random: Stream): UploadLimits {
     partBytes: random.pick([1_024, 65_536]),
     fullMs: random.pick([3_000, 6_000, 60_000]),
     fullLogBytesMin: 2 ** 30,
-    surveyMs: 5_000,
+    bucketCheckMs: 5_000,
     refusedMs: 2_000,
     retryMsMax: 1_000,
     timeoutMs: 1_500,

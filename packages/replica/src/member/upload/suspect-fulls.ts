@@ -1,15 +1,21 @@
 /** Marks the fulls of members that a check has found to differ, so that restores and retention prefer other fulls. */
-import { ArchiveError, type Full, isDoubted, isUsable, listFulls, noteSuspicion, partName } from '@quorate/archive';
+import {
+  ArchiveError,
+  type Full,
+  isSuspect,
+  isUsable,
+  listFulls,
+  noteSuspicion,
+  orFault,
+  partName,
+} from '@quorate/archive';
 import type { Entry } from '@quorate/raft';
 import { type CheckRecord, decodeCheckResult } from '../../core/members/check-record.js';
 import { readSnapshotHeader, snapshotHeaderBytes } from '../../wal/format/snapshot-header.js';
 import type { LeaderContext } from './context.js';
-import { orFault } from './survey.js';
 
-export class Doubts {
+export class SuspectFulls {
   readonly #context: LeaderContext;
-  /** The verdict is kept, because a repair or the next check takes it out of the directory. */
-  #verdict: CheckRecord | undefined;
   #notedIndex = 0;
 
   constructor(context: LeaderContext) {
@@ -18,41 +24,31 @@ export class Doubts {
 
   look(): void {
     const { check } = this.#context.replica.state.directory;
-    if (check?.result === 'different' && check.index !== this.#verdict?.index) this.#verdict = check;
+    const { leadership } = this.#context;
+    if (check?.result === 'different' && check.index !== leadership.difference?.index) leadership.difference = check;
   }
 
-  /** Whether a check has found members to differ. An earlier leader may be one of them, and its full would spoil every restore. */
-  get hasSeenDifference(): boolean {
-    return this.#verdict !== undefined;
-  }
-
-  get isDue(): boolean {
-    return (this.#verdict?.index ?? 0) > this.#notedIndex;
-  }
-
-  async note(timeline: string): Promise<void> {
-    const verdict = this.#verdict;
-    if (verdict === undefined) return;
-    await this.#mark(timeline, verdict, Number.POSITIVE_INFINITY);
-    this.#notedIndex = verdict.index;
+  poll(timeline: string): void {
+    const { difference } = this.#context.leadership;
+    if (difference === undefined || difference.index <= this.#notedIndex) return;
+    this.#context.tasks.start('suspect-note', async () => {
+      await this.#mark(timeline, difference, Number.POSITIVE_INFINITY);
+      this.#notedIndex = difference.index;
+    });
   }
 
   /**
-   * Notes the verdicts among the entries, and returns whether there was one. An earlier leader may have known a verdict only while the
-   * bucket was out of reach, so the notes precede every log file that has a verdict.
+   * Notes the verdicts among entries that are about to be uploaded. A member may be found to differ, and be repaired, while the bucket is
+   * down. The next leader then finds that verdict only in the log.
    */
-  async noteAmong(timeline: string, entries: readonly Entry[]): Promise<boolean> {
-    let hasVerdict = false;
+  async noteAmong(timeline: string, entries: readonly Entry[]): Promise<void> {
     for (const { type, index, data } of entries) {
       const check = type === 'normal' ? decodeCheckResult(data) : undefined;
-      if (check?.result !== 'different') continue;
-      hasVerdict = true;
-      await this.#mark(timeline, check, index);
+      if (check?.result === 'different') await this.#mark(timeline, check, index);
     }
-    return hasVerdict;
   }
 
-  /** A full from before the last equal check is beyond doubt, and so is one after `lastIndex`. */
+  /** A full from before the last equal check is sound, and so is one after `lastIndex`. */
   async #mark(timeline: string, { equalDateMs = 0, members }: CheckRecord, lastIndex: number): Promise<void> {
     const { archive, attempts } = this.#context;
     // Without a majority, every member that was compared counts as different.
@@ -60,11 +56,12 @@ export class Doubts {
     const differing = members.filter(({ result }) => result === 'different').map(({ id }) => id);
     const fulls = await attempts.repeated((signal) => listFulls(archive, timeline, signal));
     for (const full of fulls.filter(isUsable).toReversed()) {
-      if (full.record.timeMs < equalDateMs || full.index > lastIndex || isDoubted(full)) continue;
+      if (full.record.timeMs < equalDateMs || full.index > lastIndex || isSuspect(full)) continue;
       const member = await attempts.repeated((signal) => orFault(this.#memberOf(full, signal)));
       if (member instanceof ArchiveError || !differing.includes(member)) continue;
       await attempts.repeated((signal) => noteSuspicion(archive, full, suspicion, signal));
     }
+    this.#context.checkSoon();
   }
 
   async #memberOf(full: Full, signal: AbortSignal): Promise<number> {

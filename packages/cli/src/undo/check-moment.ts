@@ -22,7 +22,7 @@ function isRecent(timeMs: number): boolean {
  * Throws if the changes after `revision`, the history's revision at `timeMs`, may be older than that time, or if the history lacks some.
  * Returns true, after a warning, if clients may have seen another state at that time.
  */
-export async function doubtTime(
+export async function checkTime(
   context: Context,
   evidence: Evidence,
   timeMs: number,
@@ -36,7 +36,7 @@ export async function doubtTime(
       throw error;
     });
   const { clocks = [], losses = [], uncompared } = evidence;
-  const doubt = evidence.doubt ?? (timeMs < (uncompared?.timeMs ?? 0) ? UNPROVEN : undefined);
+  const caveat = evidence.caveat ?? (timeMs < (uncompared?.timeMs ?? 0) ? UNPROVEN : undefined);
   const lossMs = losses[0]?.timeMs ?? 0;
   if (timeMs < lossMs)
     throw new BeforeHistory(
@@ -53,18 +53,18 @@ export async function doubtTime(
       `a member's clock is or was wrong: ${note}, so that time names no certain revision; use --revision`,
     );
   }
-  if (doubt !== undefined) warn(context.io, [doubt]);
-  const hasRival = await doubtRivals(
+  if (caveat !== undefined) warn(context.io, [caveat]);
+  const hasRival = await checkRivals(
     context,
     evidence,
     timeMs,
     async (sinceMs) => (await revisionAt(sinceMs)) === revision,
   );
-  return doubt !== undefined || hasRival;
+  return caveat !== undefined || hasRival;
 }
 
 /** Warns, and returns true, if another cluster was running at `timeMs`. It may have served on without writes while this one took none. */
-export async function doubtRivals(
+export async function checkRivals(
   { io }: Context,
   { rivals = [] }: Evidence,
   timeMs: number,
@@ -85,9 +85,9 @@ export async function doubtRivals(
 }
 
 /** Warns if the revision may have named another state too. Returns true if the backup shows that it has, or cannot rule it out. */
-export function doubtRevision(context: Context, evidence: Evidence, revision: number): boolean {
+export function checkRevision(context: Context, evidence: Evidence, revision: number): boolean {
   const { forces = [], losses = [], rivals = [], uncompared } = evidence;
-  const doubt = evidence.doubt ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);
+  const caveat = evidence.caveat ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);
   const loss = losses.find(({ timeMs, reusedMax }) => {
     const force = forces.findLast((one) => one.timeMs <= timeMs);
     return (force?.revision ?? 0) < revision && revision <= (reusedMax ?? (isRecent(timeMs) ? revision : 0));
@@ -100,16 +100,16 @@ export function doubtRevision(context: Context, evidence: Evidence, revision: nu
       `${cause}, so revision ${revision} may have named another state before then; --at tells them apart`,
     ]);
   }
-  const doubts = rivals
+  const caveats = rivals
     .filter((rival) => rival.revision < revision && revision <= rival.highestRevision)
     .map(
       ({ id }) => `timeline ${id} has another state at revision ${revision}: a forced or copied cluster was running`,
     );
-  if (doubt !== undefined) doubts.push(doubt);
+  if (caveat !== undefined) caveats.push(caveat);
   else if (uncompared !== undefined && isRecent(uncompared.timeMs))
     warn(context.io, [
       `if the cluster was rolled back before ${momentOf(uncompared.timeMs)}, revision ${revision} may have named another state before then`,
     ]);
-  warn(context.io, doubts);
-  return loss !== undefined || doubts.length > 0;
+  warn(context.io, caveats);
+  return loss !== undefined || caveats.length > 0;
 }

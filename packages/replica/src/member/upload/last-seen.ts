@@ -1,10 +1,11 @@
 /**
- * A member's own note of what it has seen at the backup's URL. After a restart, it shows if another place with an older backup is there. The
- * note is not synced, because its loss only weakens that check.
+ * A file in the data directory with what the member has last seen of the backup. After a restart, it shows which files are the cluster's own,
+ * and whether the URL now leads to an older backup. The file is not synced, because its loss only weakens those checks.
  */
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import type { Upload } from '@quorate/archive';
 import { isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
 
 const FILE = 'backup-place';
@@ -17,6 +18,10 @@ export interface Seen {
   readonly writer?: string | undefined;
 }
 
+export function savedUpload({ timeline, uploadedIndex: index, writer }: Seen = {}): Upload | undefined {
+  return timeline && index && writer ? { timeline, index, writer } : undefined;
+}
+
 type Noted = Seen & { readonly url: string };
 
 const NOTED: Shape<Noted> = {
@@ -27,7 +32,7 @@ const NOTED: Shape<Noted> = {
   writer: [isText],
 };
 
-export class PlaceNote {
+export class LastSeen {
   readonly #file: string;
   #noted: Noted;
   #saved: Promise<void> = Promise.resolve();

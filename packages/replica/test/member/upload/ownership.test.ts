@@ -129,3 +129,23 @@ test('a last log file that is archived does not stop a new leader', async () => 
   await backed.uploaded();
   await backed.assertRestores();
 });
+
+for (const size of [1, 3])
+  test(`${size} members recognise their backup after a restart that follows more than 100 files without a write`, async () => {
+    const backed = await BackedUpCluster.started({
+      size,
+      remembers: true,
+      limits: { intervalMs: 100, renewalsMs: 100 },
+    });
+    const { members } = backed.cluster;
+    backed.leader.grant(7n, 600);
+    await backed.write(2, 1_000);
+    while (backed.logs.length < 130) {
+      backed.leader.ask({ kind: 'lease-renew', lease: 7n, timeMs: 0 });
+      await backed.run(100);
+    }
+    for (const member of members) member.kill();
+    for (const member of members) member.start();
+    await backed.uploaded();
+    assert.deepEqual([backed.names('/unproven-'), backed.fulls], [[], 1]);
+  });

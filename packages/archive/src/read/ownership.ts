@@ -1,0 +1,192 @@
+/**
+ * Decides whether a file belongs to this cluster's history. Uploads, restores and undo all ask here.
+ *
+ * The question arises because a cluster on cloned or rolled-back disks, a *copy*, has the original's cluster id and timeline. It also holds
+ * the same elections, so equal indexes and terms prove nothing. Two things do differ between copies: the random writer id of each
+ * leadership, and the dates of writes.
+ */
+import { ArchiveError, asProblem } from '../common/errors.js';
+import type { Archive, LogFile } from '../format/archive.js';
+import { type LogRef, parseLogName } from '../format/names.js';
+import type { Notes } from '../format/notes.js';
+import type { FullRecord } from '../format/records.js';
+import type { Fork } from './forks.js';
+import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
+import type { Run } from './runs.js';
+
+const FILES_COMPARED_MAX = 100;
+/** Number of entries at the end of each file that are compared. */
+const ENTRIES_COMPARED_MAX = 1_000;
+
+/** `unproven`: nothing contradicts this cluster's history, but a copy could have written the same. */
+export type Owner = 'own' | 'copy' | 'unproven';
+
+/** An index that a leader has reported as uploaded. */
+export interface Upload {
+  readonly timeline: string;
+  readonly index: number;
+  /** Without a writer, any file counts. */
+  readonly writer?: string | undefined;
+}
+
+/** A member's knowledge of its cluster's history. The methods return undefined for an entry that has left the member's memory. */
+export interface OwnHistory {
+  appliedIndex(): number;
+  termAt(index: number): number | undefined;
+  dataAt(index: number): Uint8Array | undefined;
+  /** The date in milliseconds, if the entry dates the writes that follow it. */
+  dateAt(index: number): number | undefined;
+  nowMs(): number;
+  /** The previous leader's writer, if this process has heard it. */
+  readonly heardWriter?: string | undefined;
+  /** The last upload that the member has saved in its data directory. */
+  readonly saved?: Upload | undefined;
+}
+
+/** The last files of a timeline. */
+export interface Tail {
+  readonly log: LogRef | undefined;
+  /** The content of `log`, or the reason why it cannot be read. */
+  readonly file: LogFile | ArchiveError | undefined;
+  readonly fulls: readonly Full[];
+  /** The highest index of `log` or a finished full, or 0. */
+  readonly lastIndex: number;
+}
+
+interface Listing {
+  readonly fulls: readonly Full[];
+  readonly runs: readonly Run[];
+  readonly forks: readonly Fork[];
+  readonly notes: Notes;
+}
+
+// ---- a leader, which has a log to compare ----------------------------------------------------------------------
+
+export async function readTail(
+  archive: Archive,
+  log: LogRef | undefined,
+  fulls: readonly Full[],
+  signal: AbortSignal,
+): Promise<Tail> {
+  const file = log && (await archive.readLog(log, signal).catch(asProblem));
+  return { log, file, fulls, lastIndex: Math.max(log?.last ?? 0, fulls.findLast(isFinished)?.index ?? 0) };
+}
+
+/** Decides who has written the last files of a timeline. An empty timeline is the cluster's own. */
+export async function ownerOf(archive: Archive, tail: Tail, own: OwnHistory, signal: AbortSignal): Promise<Owner> {
+  const { log, fulls, lastIndex } = tail;
+  const logIndex = log?.last ?? 0;
+  const logOwner = await ownerOfLog(archive, tail, own, signal);
+  if (logOwner === 'copy') return 'copy';
+  // The cluster's own log says nothing about another writer's later full, which a copy may have uploaded after a gap.
+  const writer = lastIndex > logIndex ? fulls.findLast(isFinished)?.writer : log?.writer;
+  const isProven = logOwner === 'own' && writer === log?.writer;
+  const full = fulls.findLast(isUsable)?.record;
+  if (full !== undefined && (!isProven || full.index > logIndex) && fullContradicts(full, own)) return 'copy';
+  if (writer === undefined || isProven) return 'own';
+  return writer === own.heardWriter || isSaved({ writer, last: lastIndex }, own) ? 'own' : 'unproven';
+}
+
+/** Compares the log files with the member's log from the last one backwards, until one has a dated write or is a saved upload. */
+async function ownerOfLog(
+  archive: Archive,
+  { log, file: last }: Tail,
+  own: OwnHistory,
+  signal: AbortSignal,
+): Promise<Owner> {
+  if (log === undefined || last === undefined) return 'unproven';
+  if (log.last > own.appliedIndex()) return 'copy';
+  const isPlain = last instanceof ArchiveError && last.kind === 'plain';
+  let file = isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : last;
+  for (let count = 1; !(file instanceof ArchiveError); count += 1) {
+    if (logContradicts(file, own)) return 'copy';
+    if (isSaved(file, own) || file.entries.some(({ index }) => own.dateAt(index) !== undefined)) return 'own';
+    const previous = parseLogName(file.previous?.name ?? '');
+    if (previous === undefined || own.dataAt(previous.last) === undefined || count === FILES_COMPARED_MAX) break;
+    file = await archive.readLog(previous, signal).catch(asProblem);
+  }
+  return 'unproven';
+}
+
+/** The writer alone is not enough: disks may be cloned while that writer leads, and its later files are then not the clone's. */
+function isSaved({ writer, last }: Pick<LogRef, 'writer' | 'last'>, { saved }: OwnHistory): boolean {
+  return writer === saved?.writer && last <= saved.index;
+}
+
+function logContradicts({ entries }: LogFile, own: OwnHistory): boolean {
+  return entries.slice(-ENTRIES_COMPARED_MAX).some(({ index, term, data }) => {
+    return (own.termAt(index) ?? term) !== term || Buffer.compare(own.dataAt(index) ?? data, data) !== 0;
+  });
+}
+
+function fullContradicts(full: FullRecord, own: OwnHistory): boolean {
+  if (full.index > own.appliedIndex() || (own.termAt(full.index) ?? full.term) !== full.term) return true;
+  for (let index = full.index; own.dataAt(index) !== undefined; index -= 1) {
+    const dateMs = own.dateAt(index);
+    // A full cannot hold a write that was made after it. A date in the future shows only that a clock was wrong.
+    if (dateMs !== undefined) return dateMs > full.timeMs && dateMs <= own.nowMs();
+  }
+  return false;
+}
+
+/**
+ * Whether a copy writes to the timeline too, or has done so. Earlier leaders have uploaded only entries before `firstIndex`, so every file
+ * from there on must have one of this leadership's `writers`.
+ */
+export function isSharedWithCopy(
+  { fulls, runs, forks, notes }: Listing,
+  { firstIndex, writers }: { readonly firstIndex: number; readonly writers: readonly string[] },
+): boolean {
+  const files = [...fulls, ...notes.ends, ...runs.map(({ writer, last }) => ({ writer, index: last }))];
+  return forks.length > 0 || files.some(({ writer, index }) => index >= firstIndex && !writers.includes(writer));
+}
+
+// ---- a reader, which has only the bucket -----------------------------------------------------------------------
+
+/** Whether the bucket has the file behind a reported upload. If not, the leader writes elsewhere, or the bucket is an older one. */
+export async function holdsUpload(archive: Archive, upload: Upload, signal?: AbortSignal): Promise<boolean> {
+  const { timeline, index, writer } = upload;
+  const counts = (file: { readonly writer: string }): boolean => writer === undefined || file.writer === writer;
+  for await (const file of archive.listLogs(timeline, index - 1, signal)) if (counts(file)) return true;
+  const fulls = (await listFulls(archive, timeline, signal)).filter(isFinished);
+  return fulls.some((full) => full.index >= index && counts(full));
+}
+
+/** Whether a later leader has noted that it could not prove the full to be its cluster's own. */
+export function isUnproven({ index }: Pick<Full, 'index'>, { unprovenIndex }: Notes): boolean {
+  return unprovenIndex > 0 && index <= unprovenIndex;
+}
+
+/**
+ * Whether a full may come from a copy. Overlapping logs can be compared (forks.ts), but a copy may leave no log:
+ *
+ * 1. A copy finds the timeline at index 10, uploads a full at 20, and is stopped.
+ * 2. The original uploads its own entries 11 to 30.
+ * 3. A restore would replay the original's entries from 21 on over the copy's state.
+ *
+ * The sign is that another leader went on from where the full's leader had found the timeline, or had left its log.
+ */
+export function mayBeOfCopy(full: Full, runs: readonly Run[], fulls: readonly Full[]): boolean {
+  const { index } = full;
+  const known = knownTo(full, runs);
+  const others = fulls.filter((other) => isUsable(other) && leaderOf(other) !== leaderOf(full));
+  // After a later release's full, one of release 0.6.0 comes from a rollback or from an old image of the disks.
+  if (known === undefined)
+    return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
+  if (known >= index) return false;
+  const isRival = (other: Full): boolean =>
+    other.index > known && (other.index <= index || (knownTo(other, runs) ?? index) < index);
+  return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);
+}
+
+/** The last index that the full's leader had found or uploaded. Release 0.6.0 does not say what it found. */
+function knownTo(full: Full, runs: readonly Run[]): number | undefined {
+  const own = runs.filter(({ writer, first }) => writer === leaderOf(full) && first <= full.index);
+  const indexes = [...own.map(({ last }) => last), full.record?.leadership?.foundIndex ?? []].flat();
+  return indexes.length === 0 ? undefined : Math.max(...indexes);
+}
+
+/** The writer of the log files of the full's leader. */
+export function leaderOf({ writer, record }: Full): string {
+  return record?.leadership?.writer ?? writer;
+}
