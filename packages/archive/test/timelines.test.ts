@@ -322,7 +322,7 @@ async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly fir
   return { ...made, first };
 }
 
-test('a restore passes over a stray, and names it if the older full is damaged', async () => {
+test('a restore passes over a suspect full, and names it if the older full is damaged', async () => {
   const { archive, bucket, first } = await withStray();
   assert.deepEqual((await restore(archive)).span, [0, 40]);
   const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
@@ -330,7 +330,7 @@ test('a restore passes over a stray, and names it if the older full is damaged',
   await assert.rejects(restore(archive), /starts from the doubted full .*30-b/);
 });
 
-test('retention that has not seen the whole log does not make a stray the oldest full', async () => {
+test('retention that has not seen the whole log does not make a suspect full the oldest full', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40);
   const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
@@ -339,7 +339,7 @@ test('retention that has not seen the whole log does not make a stray the oldest
   await assert.rejects(proveRetention(archive, id('1'), plan), /in doubt/);
 });
 
-const straysAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
+const suspectsAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
   const { archive } = inMemory();
   const live = new Writer(archive, 'a');
   await live.full(0, true, { writer: id('a'), foundIndex: 0 });
@@ -364,18 +364,18 @@ const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').fu
 
 test("a full is in doubt beside another copy's full, and also if release 0.6.0 wrote it", async () => {
   assert.deepEqual(
-    [await straysAfter(rivals), await straysAfter(overtaken), await straysAfter(image)],
+    [await suspectsAfter(rivals), await suspectsAfter(overtaken), await suspectsAfter(image)],
     [[20, 30], [30], [30]],
   );
 });
 
-test('a later full of the other writer does not hide a stray', async () => {
+test('a later full of the other writer does not hide a suspect full', async () => {
   const { archive } = await withStray();
   await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
   assert.match((await restore(archive)).reading.warnings.join(), /may be that of the other copy/);
 });
 
-test("moments before a stray warn too, and a chosen writer's stray is not passed over", async () => {
+test("moments before a suspect full warn too, and a chosen writer's suspect full is not passed over", async () => {
   const { archive } = await withStray();
   assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
   assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
