@@ -1,22 +1,20 @@
 /** The files of a continuous backup: their formats, the buckets that hold them, and how they are read and removed. */
-export type { Bucket, ListedFile } from './bucket/bucket.js';
-export { type BucketOperation, type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
+export type { Bucket } from './bucket/bucket.js';
+export { type Interceptor, MemoryBucket } from './bucket/memory-bucket.js';
 export { overdue, pauseAfter, RETRY_POLICY, type RetryPolicy, type Waiter } from './bucket/retrying-bucket.js';
 export { type BackupTarget, checkBackupTarget, type S3Settings } from './bucket/target.js';
 export {
   ArchiveError,
   type ArchiveErrorDetails,
   type ArchiveErrorKind,
-  asProblem,
   BucketError,
-  type BucketErrorKind,
   orFault,
 } from './common/errors.js';
 export { describeMoment, type Moment } from './common/moment.js';
-export { Archive, type ArchiveOptions, type ListedLog, type LogFile, type StoredFullRecord } from './format/archive.js';
+export { Archive, type StoredFullRecord } from './format/archive.js';
 export type { SealedFile } from './format/envelope.js';
 export { BackupKey, parseKeys } from './format/keys.js';
-export { LOG_BYTES_MAX, LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
+export { LOG_ENTRIES_MAX, type LogContent, type LogEntry, type LogLink } from './format/log-file.js';
 export {
   doneName,
   type FullRef,
@@ -24,7 +22,6 @@ export {
   isId,
   type LogRef,
   logName,
-  parseFullName,
   parseLogName,
   partName,
 } from './format/names.js';
@@ -54,8 +51,7 @@ export {
   type TimelineRecord,
 } from './format/records.js';
 export { type OpenOptions, openArchive, readKeyFile } from './open.js';
-export { type Catalog, type Recent, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
-export type { Fork } from './read/forks.js';
+export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export { conflictWarning, type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, inheritedConflicts, missedWrites, otherTimelines } from './read/lineage.js';
 export {
@@ -71,7 +67,7 @@ export {
 export type { ReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';
 export { notedDamage, restorable, type StateCheck, type Verdict } from './read/restorable.js';
-export { type IndexRange, type LogEnd, logEnd, type Run } from './read/runs.js';
+export { type LogEnd, logEnd, type Run } from './read/runs.js';
 export type { Batch } from './read/splice.js';
 export {
   applyRetention,

@@ -28,5 +28,5 @@ test('a seed gives the same run again', async () => {
 
 // Most restores of these runs are rightly refused, so they do not count for the totals above.
 test('the rules also hold where plain and encrypted files mix, or a listing sees a bare mount point', async () => {
-  for (const seed of [1104, 1123, 1810]) assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
+  for (const seed of [51, 1104, 1123, 1810]) assert.equal((await runOperator(seed, 0)).failure?.message, undefined);
 });

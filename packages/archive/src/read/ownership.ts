@@ -75,6 +75,7 @@ export async function readTail(
 /** Decides who has written the last files of a timeline. An empty timeline is the cluster's own. */
 export async function ownerOf(archive: Archive, tail: Tail, own: OwnHistory, signal: AbortSignal): Promise<Owner> {
   const { log, fulls, lastIndex } = tail;
+  if (lastIndex > own.appliedIndex()) return 'copy';
   const logIndex = log?.last ?? 0;
   const logOwner = await ownerOfLog(archive, tail, own, signal);
   if (logOwner === 'copy') return 'copy';
@@ -95,7 +96,6 @@ async function ownerOfLog(
   signal: AbortSignal,
 ): Promise<Owner> {
   if (log === undefined || last === undefined) return 'unproven';
-  if (log.last > own.appliedIndex()) return 'copy';
   const isPlain = last instanceof ArchiveError && last.kind === 'plain';
   let file = isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : last;
   for (let count = 1; !(file instanceof ArchiveError); count += 1) {
@@ -120,7 +120,7 @@ function logContradicts({ entries }: LogFile, own: OwnHistory): boolean {
 }
 
 function fullContradicts(full: FullRecord, own: OwnHistory): boolean {
-  if (full.index > own.appliedIndex() || (own.termAt(full.index) ?? full.term) !== full.term) return true;
+  if ((own.termAt(full.index) ?? full.term) !== full.term) return true;
   for (let index = full.index; own.dataAt(index) !== undefined; index -= 1) {
     const dateMs = own.dateAt(index);
     // A full cannot hold a write that was made after it. A date in the future shows only that a clock was wrong.

@@ -27,19 +27,19 @@ interface Suspect {
 /** A rehearsal's finding that some fulls are wrong, or may be. */
 export class Blame extends ArchiveError {
   /** The fulls of members that a majority has found to differ. */
-  readonly doubted: readonly string[];
+  readonly outvoted: readonly string[];
   /** The fulls of which nothing says whether they are right. */
-  readonly disputed: readonly string[];
+  readonly conflicting: readonly string[];
 
   constructor(
     message: string,
-    doubted: readonly NamedFull[],
-    disputed: readonly NamedFull[],
+    outvoted: readonly NamedFull[],
+    conflicting: readonly NamedFull[],
     details?: ArchiveErrorDetails,
   ) {
-    super('damaged', message, { ...details, choices: [...disputed, ...doubted].map(({ name }) => name) });
-    this.doubted = doubted.map(({ name }) => name);
-    this.disputed = disputed.map(({ name }) => name);
+    super('damaged', message, { ...details, choices: [...conflicting, ...outvoted].map(({ name }) => name) });
+    this.outvoted = outvoted.map(({ name }) => name);
+    this.conflicting = conflicting.map(({ name }) => name);
   }
 }
 
@@ -86,23 +86,23 @@ export async function blame(evidence: Evidence): Promise<Blame | undefined> {
   const [first] = fulls as [NamedFull];
   const last = agreeing.at(-1) ?? first;
   const suspects = await suspectsOf(evidence);
-  const doubted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
-  const disputed = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
+  const outvoted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
+  const conflicting = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
   const suspect = `${last.name} ${from(suspects.get(last))}`;
   if (unmatched === undefined) {
     if (suspects.size < fulls.length) return undefined;
-    return new Blame(`${suspect}, and no other full confirms it`, doubted, disputed, { file: last.name });
+    return new Blame(`${suspect}, and no other full confirms it`, outvoted, conflicting, { file: last.name });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
-  if (agreeing.every((full) => doubted.includes(full)) && doubted.includes(last) && !suspects.has(unmatched)) {
+  if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
     const problem = `${suspect}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
-    return new Blame(problem, doubted, disputed, { file: last.name });
+    return new Blame(problem, outvoted, conflicting, { file: last.name });
   }
-  if (doubted.includes(unmatched) && !suspects.has(last)) {
+  if (outvoted.includes(unmatched) && !suspects.has(last)) {
     // The replay has only loaded the first full, and has compared it with nothing.
     const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
-    return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, doubted, disputed, details);
+    return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, outvoted, conflicting, details);
   }
   const problem = `${difference}: one of the two is wrong, and no check of the members says which`;
-  return new Blame(problem, doubted, [...new Set([last, unmatched, ...disputed])]);
+  return new Blame(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
 }

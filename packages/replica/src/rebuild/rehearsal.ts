@@ -65,7 +65,7 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const isWhole = options.isWhole === true;
   const warnings = isWhole ? beforeFirstFull(timeline) : [];
-  // A restore passes over doubted fulls, so it may start before the last two.
+  // A restore passes over suspect fulls, so it may start before the last two.
   const start = Math.min(
     usable.length - 2,
     usable.findIndex(({ name }) => name === full.name),

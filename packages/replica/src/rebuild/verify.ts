@@ -135,10 +135,10 @@ async function noteFailure(
   error: ArchiveError,
 ): Promise<void> {
   if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
-  const { doubted = [], disputed = [] } = error instanceof Blame ? error : {};
+  const { outvoted = [], conflicting = [] } = error instanceof Blame ? error : {};
   for (const full of catalog.timelines.flatMap(({ fulls }) => fulls)) {
-    if (disputed.includes(full.name)) await noteSuspicion(archive, full, 'dispute');
-    if (doubted.includes(full.name)) await noteSuspicion(archive, full, 'doubt');
+    if (conflicting.includes(full.name)) await noteSuspicion(archive, full, 'dispute');
+    if (outvoted.includes(full.name)) await noteSuspicion(archive, full, 'doubt');
   }
   const checkState = parsing(setImmediate);
   const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });

@@ -19,17 +19,20 @@ async function marksAfter(...results: readonly CheckResult[]): Promise<unknown> 
     differing: [],
     clusterVersion: 6,
   };
-  const { doubted, disputed } = (await blame({ fulls, unmatched: fulls[2], checks: [check], memberOf })) ?? {};
-  return { doubted, disputed: disputed?.toSorted() };
+  const { outvoted, conflicting } = (await blame({ fulls, unmatched: fulls[2], checks: [check], memberOf })) ?? {};
+  return { outvoted, conflicting: conflicting?.toSorted() };
 }
 
 test('every full of a member that a majority has found to differ is in doubt', async () => {
-  assert.deepEqual(await marksAfter('different', 'equal', 'equal'), { doubted: ['full 10', 'full 20'], disputed: [] });
+  assert.deepEqual(await marksAfter('different', 'equal', 'equal'), {
+    outvoted: ['full 10', 'full 20'],
+    conflicting: [],
+  });
 });
 
 test('a check without a majority decides nothing', async () => {
   assert.deepEqual(await marksAfter('different', 'different'), {
-    doubted: [],
-    disputed: ['full 10', 'full 20', 'full 40'],
+    outvoted: [],
+    conflicting: ['full 10', 'full 20', 'full 40'],
   });
 });

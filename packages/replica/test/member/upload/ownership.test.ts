@@ -1,7 +1,7 @@
 /** Tests how a new leader decides whether the bucket's last files are its cluster's own. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Archive, BucketError, readCatalog } from '@quorate/archive';
+import { Archive, BucketError, doneName, readCatalog } from '@quorate/archive';
 import { rebuild } from '../../../src/rebuild/rebuild.js';
 import { BackedUpCluster } from './support.js';
 
@@ -149,3 +149,14 @@ for (const size of [1, 3])
     await backed.uploaded();
     assert.deepEqual([backed.names('/unproven-'), backed.fulls], [[], 1]);
   });
+
+test('a leader writes nothing beside a full that is ahead of its log, even if it cannot read that full', async () => {
+  const backed = await BackedUpCluster.started();
+  const { timeline = '' } = backed.status();
+  backed.bucket.files.set(doneName({ timeline, writer: OTHER, index: 1_000 }), Uint8Array.of(1));
+  const files = (): readonly string[] => backed.names(`${timeline}/`).filter((name) => !name.includes('_notes'));
+  const before = files();
+  await restart(backed, backed.leader);
+  assert.notEqual(backed.status().timeline, timeline);
+  assert.deepEqual([files(), backed.names('/unproven-')], [before, []]);
+});
