@@ -46,7 +46,7 @@ export class EarlierCounts {
    * to process in one call.
    */
   count(operation: RangeOperation): number | undefined {
-    const known = this.#pages.get(pageName(operation, operation.key));
+    const known = this.#pages.get(pageName(operation));
     if (known !== undefined) return known;
     const { revision } = operation;
     const differences = this.#differences.get(revision) ?? new Differences(this.#keyspace, revision);
@@ -62,9 +62,10 @@ export class EarlierCounts {
     return isComplete ? differences.count(operation) : undefined;
   }
 
-  /** Notes that the range of `operation` has `remaining` keys after `lastKey`. */
+  /** Notes that the range of `operation` has `remaining` keys after `lastKey`, in its direction. */
   pageEnded(operation: RangeOperation, lastKey: Key, remaining: number): void {
-    const name = pageName(operation, `${lastKey}\0`);
+    const rest = operation.sortOrder === 'descending' ? { rangeEnd: lastKey } : { key: `${lastKey}\0` };
+    const name = pageName({ ...operation, ...rest });
     if (remaining === 0 || name.length > PAGE_NAME_MAX) return;
     this.#pages.set(name, remaining);
     if (this.#pages.size > PAGES_MAX) this.#pages.delete(this.#pages.keys().next().value as string);
@@ -146,7 +147,7 @@ class Differences {
   }
 }
 
-function pageName({ revision, rangeEnd }: RangeOperation, key: Key): string {
+function pageName({ revision, key, rangeEnd }: RangeOperation): string {
   return `${revision} ${rangeEnd?.length} ${rangeEnd}${key}`;
 }
 

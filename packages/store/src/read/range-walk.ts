@@ -7,7 +7,7 @@
  * After keep(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort it: see `isGivenUp`.
  *
  * The steps depend on the requested order:
- * - Key order: visit keys until the limit is reached, then count the remaining keys.
+ * - Key order, ascending or descending: visit keys until the limit is reached, then count the remaining keys.
  * - Any other order: visit all keys to select the results (selection.ts), then sort and return the results.
  */
 import { Cursor } from '../keyspace/cursor.js';
@@ -17,6 +17,7 @@ import type { RecordReader } from '../keyspace/record.js';
 import { newestVersion } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue, RangeOperation } from '../model/types.js';
+import { BackwardCursor } from './backward-cursor.js';
 import { countLatest, type ReadView } from './read-view.js';
 import { Selection } from './selection.js';
 
@@ -58,7 +59,7 @@ export class RangeWalk {
   #selection: Selection | undefined;
   /** Maximum number of keys that are considered for sorting (see Selection). */
   readonly #offersMax: number;
-  #cursor: Cursor;
+  #cursor: Cursor | BackwardCursor;
   #version: Version = NO_VERSION;
   /** The current result's key. */
   #key = 0 as KeyHandle;
@@ -93,9 +94,9 @@ export class RangeWalk {
     this.#isLatest = revision <= 0 || revision === view.revision;
     this.#limit = countOnly ? 0 : limit > 0 ? limit : Number.POSITIVE_INFINITY;
     this.#hasFilters = !countOnly && hasFilters(operation);
-    this.#cursor = new Cursor(view.root, view.record.versions, operation, this.#isLatest);
+    this.#cursor = this.#newCursor();
     if (!this.#isLatest && (countOnly || limit > 0)) this.#knownCount = view.earlier?.count(operation);
-    this.#isSelecting = !countOnly && (sortTarget !== 'key' || sortOrder === 'descending');
+    this.#isSelecting = !countOnly && sortTarget !== 'key';
     // Match etcd for a request that has a `sortTarget` but no `sortOrder`: take only the first `limit` + 1 keys in key order, and then sort
     // those keys by the target.
     const isCutFirst = sortOrder === 'none' && !this.#hasFilters;
@@ -162,7 +163,13 @@ export class RangeWalk {
     if (this.#selection !== undefined) return;
     this.#passed = 0;
     this.#isAtEnd = false;
-    this.#cursor = new Cursor(this.#view.root, this.record.versions, this.operation, this.#isLatest);
+    this.#cursor = this.#newCursor();
+  }
+
+  #newCursor(): Cursor | BackwardCursor {
+    const { sortTarget, sortOrder } = this.operation;
+    const Direction = sortTarget === 'key' && sortOrder === 'descending' ? BackwardCursor : Cursor;
+    return new Direction(this.#view.root, this.record.versions, this.operation, this.#isLatest);
   }
 
   #setVersion(version: Version): void {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { apply, del, platform, put, sweepAll, txn } from '@quorate/testkit/common/store';
-import { type Command, type Operation, type PutOperation, Store } from '../../src/index.js';
+import { type Command, type Operation, type PutOperation, rangeOf, Store } from '../../src/index.js';
 import { KEY_OVERHEAD_BYTES } from '../../src/keyspace/keyspace.js';
 import { limitReached } from '../../src/write/limit-check.js';
 import { validateOperation } from '../../src/write/txn.js';
@@ -38,6 +38,18 @@ function versionsWrittenBy(store: Store, operation: Command['operation']): numbe
   assert.notEqual(apply(store, operation).kind, 'error');
   return store.keyspace.versions.count - count;
 }
+
+test('a descending page visits only its own keys, also at an earlier revision', () => {
+  const store = filled();
+  apply(store, put('later', ''));
+  for (const revision of [0, store.revision - 1]) {
+    const walk = store.walkRange(rangeOf('k', 'l', { limit: 20, sortOrder: 'descending', revision }));
+    assert.ok(!('kind' in walk) && walk.step());
+    assert.equal(walk.key, name(KEYS - 1));
+    while (!walk.isDone) walk.step();
+    assert.deepEqual([walk.work, walk.count], [21, KEYS]);
+  }
+});
 
 test('a sweep reports the keys that it worked on, not its budget', () => {
   const store = filled();

@@ -114,8 +114,8 @@ export class SortedLists {
 /** Number of results that must be held in memory for sorting. */
 function keysToSort(store: ServedStore, operation: Operation): number {
   if (operation.kind !== 'range' || operation.rangeEnd === undefined || operation.countOnly) return 0;
-  const { limit, sortTarget, sortOrder } = operation;
-  if (sortTarget === 'key' && sortOrder !== 'descending') return 0;
+  const { limit, sortTarget } = operation;
+  if (sortTarget === 'key') return 0;
   if (limit > 0 && limit <= SHORT_KEYS_MAX) return limit;
   const counted = store.range({ ...operation, revision: 0, countOnly: true });
   const count = counted.kind === 'range' ? counted.count : 0;
