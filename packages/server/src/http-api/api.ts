@@ -19,6 +19,7 @@ import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterCalls } from './cluster-calls.js';
 import { Health } from './health.js';
 import { KeyCalls } from './key-calls.js';
+import { Preconditions } from './preconditions.js';
 import { findPath, ROUTES, type Route } from './routes.js';
 import { rotateTokenKey } from './token-key.js';
 import { top } from './top.js';
@@ -306,13 +307,14 @@ function keyCollection(request: HttpRequest, keys: KeyCalls | undefined): Answer
 
 function oneKey(request: HttpRequest, segment: string, query: string, keys: KeyCalls | undefined): Answer {
   if (segment === '' || segment.includes('/')) return answers.PAGE_NOT_FOUND;
+  const conditions = Preconditions.of(request.headers);
   switch (request.method) {
     case 'GET':
-      return keys === undefined ? answers.STARTING : keys.get(segment, query);
+      return keys === undefined ? answers.STARTING : keys.get(segment, query, conditions);
     case 'PUT':
-      return keys === undefined ? answers.STARTING : keys.put(segment, request.body);
+      return keys === undefined ? answers.STARTING : keys.put(segment, request.body, conditions);
     case 'DELETE':
-      return keys === undefined ? answers.STARTING : keys.delete(segment);
+      return keys === undefined ? answers.STARTING : keys.delete(segment, conditions);
     default:
       return answers.methodNotAllowed('GET, PUT, DELETE');
   }

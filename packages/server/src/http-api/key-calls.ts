@@ -26,6 +26,7 @@ import * as answers from '../listen/responses.js';
 import { type HttpResponse, JSON_TYPE } from '../listen/types.js';
 import { decodeStringFields, excessIn } from './json-body.js';
 import { decodeKeySegment, isLongerThan, queryParameter } from './key-path.js';
+import { entityTagOf, type Preconditions } from './preconditions.js';
 
 const CREATE_FIELDS = ['key', 'value'] as const;
 const PUT_FIELDS = ['value'] as const;
@@ -36,6 +37,11 @@ const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 const AT_ONCE_BYTES_MAX = 1024;
 /** Maximum number of changes in a key history response. Older changes are omitted. */
 const CHANGES_MAX = 1000;
+
+interface Stored {
+  readonly value: Uint8Array;
+  readonly modRevision: number;
+}
 
 export class KeyCalls {
   readonly #kv: Kv;
@@ -69,7 +75,7 @@ export class KeyCalls {
     }
   }
 
-  async put(segment: string, body: Uint8Array | undefined): Promise<HttpResponse> {
+  async put(segment: string, body: Uint8Array | undefined, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
     const value = decodeStringFields(body, PUT_FIELDS)?.value;
@@ -77,6 +83,7 @@ export class KeyCalls {
     const refusal = this.#refusal(key, value);
     if (refusal !== undefined) return refusal;
     try {
+      if (conditions !== undefined) return await this.#putIf(key, value, conditions);
       const result = await this.#kv.put(key, value, this.#writeOptions);
       return result.created ? answers.CREATED : answers.UPDATED;
     } catch (error) {
@@ -84,7 +91,40 @@ export class KeyCalls {
     }
   }
 
-  async get(segment: string, query: string): Promise<HttpResponse> {
+  /** A conditional write judges the key's revision, and writes only if the key still has it. Otherwise it judges the new revision. */
+  async #putIf(key: string | Uint8Array, value: string, conditions: Preconditions): Promise<HttpResponse> {
+    for (;;) {
+      const modRevision = await this.#modRevisionOf(key);
+      const refusal = conditions.refuseWrite(modRevision);
+      if (refusal !== undefined) return refusal;
+      const { succeeded } = await this.#kv.compareAndSet(key, modRevision, value, this.#writeOptions);
+      if (succeeded) return modRevision === 0 ? answers.CREATED : answers.UPDATED;
+    }
+  }
+
+  async #deleteIf(key: string | Uint8Array, conditions: Preconditions): Promise<HttpResponse> {
+    const range = { key: Buffer.from(key).toString('latin1'), rangeEnd: undefined };
+    for (;;) {
+      const modRevision = await this.#modRevisionOf(key);
+      const refusal = modRevision === 0 ? answers.KEY_NOT_FOUND : conditions.refuseWrite(modRevision);
+      if (refusal !== undefined) return refusal;
+      const compares = [{ ...range, target: 'mod', result: 'equal', operand: modRevision }] as const;
+      const success = [{ ...range, kind: 'delete', returnPrevious: false }] as const;
+      const response = await this.#kv.execute({
+        operation: { kind: 'txn', compares, success, failure: [] },
+        limits: undefined,
+      });
+      if (response.kind !== 'txn') throw new Error(`a conditional deletion has the response ${response.kind}`);
+      if (response.succeeded) return answers.DELETED;
+    }
+  }
+
+  async #modRevisionOf(key: string | Uint8Array): Promise<number> {
+    await readable(this.#door, 'linearizable');
+    return this.#stored(key)?.modRevision ?? 0;
+  }
+
+  async get(segment: string, query: string, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
     if (isLongerThan(key, this.#limits.keyBytesMax)) return answers.keyTooLong(this.#limits.keyBytesMax);
@@ -97,22 +137,22 @@ export class KeyCalls {
       // kv.get() would copy a large value for every request that waits.
       if (this.#isLarge(key)) await readable(this.#door, options.consistency ?? 'linearizable');
       else {
-        const value = (await this.#kv.get(key, options))?.value;
-        if ((value?.length ?? 0) <= AT_ONCE_BYTES_MAX) return valueResponse(key, value);
+        const found = await this.#kv.get(key, options);
+        if ((found?.value.length ?? 0) <= AT_ONCE_BYTES_MAX) return valueResponse(key, found, conditions);
       }
-      return this.#later(() => valueResponse(key, this.#stored(key)));
+      return this.#later(() => valueResponse(key, this.#stored(key), conditions));
     } catch (error) {
       return this.#answerTo(error);
     }
   }
 
-  #stored(key: string | Uint8Array): Uint8Array | undefined {
-    return this.#door.store().get(Buffer.from(key).toString('latin1'))?.value;
+  #stored(key: string | Uint8Array): Stored | undefined {
+    return this.#door.store().get(Buffer.from(key).toString('latin1'));
   }
 
   #isLarge(key: string | Uint8Array): boolean {
     try {
-      return (this.#stored(key)?.length ?? 0) > AT_ONCE_BYTES_MAX;
+      return (this.#stored(key)?.value.length ?? 0) > AT_ONCE_BYTES_MAX;
     } catch {
       // This member may lack a recent permission. The read itself decides.
       return false;
@@ -181,10 +221,11 @@ export class KeyCalls {
   }
 
   /** Deletes a key without checking its length, because another API may have written keys that exceed this API's limit. */
-  async delete(segment: string): Promise<HttpResponse> {
+  async delete(segment: string, conditions?: Preconditions): Promise<HttpResponse> {
     const key = decodeKeySegment(segment);
     if (key === undefined) return answers.BAD_KEY_ENCODING;
     try {
+      if (conditions !== undefined) return await this.#deleteIf(key, conditions);
       const result = await this.#kv.delete(key);
       return result.deleted === 0 ? answers.KEY_NOT_FOUND : answers.DELETED;
     } catch (error) {
@@ -216,15 +257,23 @@ export class KeyCalls {
   }
 }
 
-function valueResponse(key: string | Uint8Array, value: Uint8Array | undefined): HttpResponse {
-  if (value === undefined) return answers.KEY_NOT_FOUND;
+function valueResponse(
+  key: string | Uint8Array,
+  found: Stored | undefined,
+  conditions: Preconditions | undefined,
+): HttpResponse {
+  if (found === undefined) return answers.KEY_NOT_FOUND;
+  const { value, modRevision } = found;
+  const refusal = conditions?.refuseRead(modRevision);
+  if (refusal !== undefined) return refusal;
+  const headers = { etag: entityTagOf(modRevision) };
   const text = Buffer.from(value.buffer, value.byteOffset, value.length).toString();
   const head = `{ ${JSON.stringify(key.toString())} : `;
   if (text.length <= PIECE_CHARS)
-    return { status: 200, contentType: JSON_TYPE, body: `${head}${JSON.stringify(text)} }` };
+    return { status: 200, contentType: JSON_TYPE, body: `${head}${JSON.stringify(text)} }`, headers };
   const pieces = Array.from(escapedPieces(text), (piece) => Buffer.from(piece));
   const bytes = Buffer.concat([Buffer.from(`${head}"`), ...pieces, Buffer.from('" }')]);
-  return { status: 200, contentType: JSON_TYPE, body: '', bytes };
+  return { status: 200, contentType: JSON_TYPE, body: '', bytes, headers };
 }
 
 function badBody(body: Uint8Array | undefined): HttpResponse {

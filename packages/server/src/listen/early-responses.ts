@@ -43,7 +43,7 @@ export class EarlyAnswers {
   find(incoming: IncomingMessage, outgoing: ServerResponse): HttpResponse | undefined {
     const { method, url = '/', headers, socket } = incoming;
     const { origin, host = '' } = headers;
-    if (origin !== undefined && this.#isListed(origin)) allowPage(outgoing, origin);
+    if (origin !== undefined && this.#isListed(origin)) allowPage(outgoing, origin, url);
     else if (origin !== undefined && !this.#isOwnPage(origin, host)) {
       this.#onForeign?.(incoming, 'Origin', origin);
       return answers.foreignPage(origin);
@@ -69,11 +69,13 @@ export class EarlyAnswers {
   }
 }
 
-/** Sets the headers that etcd sends with --cors. */
-function allowPage(outgoing: ServerResponse, origin: string): void {
+/** Sets the headers that etcd sends with --cors, and those for the conditional requests of /key. */
+function allowPage(outgoing: ServerResponse, origin: string, url: string): void {
+  const isKey = url.startsWith('/key/');
+  if (isKey) outgoing.setHeader('access-control-expose-headers', 'etag');
   outgoing.setHeader('access-control-allow-origin', origin);
   outgoing.setHeader('access-control-allow-methods', METHODS);
-  outgoing.setHeader('access-control-allow-headers', HEADERS);
+  outgoing.setHeader('access-control-allow-headers', isKey ? `${HEADERS}, if-match, if-none-match` : HEADERS);
   outgoing.setHeader('vary', 'origin');
 }
 

@@ -154,6 +154,8 @@ export class NodeExchange implements Exchange {
       'x-content-type-options': 'nosniff',
       ...response.headers,
     };
+    // A cache would take the length in a 304 for that of its stored response.
+    if (response.status === 304) delete headers['content-length'];
     if (cutOff || this.#owner.closing) headers['connection'] = 'close';
     outgoing.writeHead(response.status, headers);
     if (cutOff) this.#linger(body);
