@@ -83,6 +83,7 @@ export interface Config
   /** Storage quota. The default depends on the available memory. */
   readonly quotaBytes: number | undefined;
   readonly userLeasesMax: number | undefined;
+  readonly txnOperationsMax?: number;
   readonly bodyBytesMax: number;
   readonly requestsMax: number;
   readonly connectionsMax: number;
@@ -246,6 +247,12 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     'memory for keys, values and history in bytes, beyond which puts are refused; default: half of the memory of the machine or ' +
       'container beyond 256 MiB, at most 2 GiB',
     { option: 'quotaBytes' },
+  ),
+  txnOperationsMax: setting(
+    'QUORATE_TXN_OPERATIONS_MAX',
+    integer('operations', 128, 16_384),
+    'most conditions in a transaction, and most operations in each of its branches',
+    { default: 1_024 },
   ),
   userLeasesMax: setting(
     'QUORATE_USER_LEASES_MAX',

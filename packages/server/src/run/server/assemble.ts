@@ -4,7 +4,7 @@ import { provenUsers } from '../../auth/budget-users.js';
 import { Budget } from '../../budget/budget.js';
 import { VERSION_BODY } from '../../common/version.js';
 import type { Config } from '../../config/settings.js';
-import { ETCD_DEFAULTS } from '../../etcd/common/settings.js';
+import { ETCD_DEFAULTS, type EtcdSettings } from '../../etcd/common/settings.js';
 import { EtcdEndpoint } from '../../etcd/transport/endpoint.js';
 import { Admission } from '../../http-api/admission.js';
 import { HttpApi } from '../../http-api/api.js';
@@ -61,7 +61,7 @@ export function assemble(
   metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
   metrics.addHealth(api.health);
   users.callers.isYielding = () => api.health.misplaced !== undefined;
-  const settings = { ...ETCD_DEFAULTS, ...etcdOptions?.settings, electionMs: config.electionTimeoutMs };
+  const settings = etcdSettingsOf(config, etcdOptions?.settings);
   const observe: HttpServerOptions['observe'] = (method, path, status, seconds) =>
     metrics.requests.observe(method, path, status, seconds);
   const budget = budgetOf(config, users, log);
@@ -130,4 +130,10 @@ function budgetOf(
 function httpSettings(config: Config): HttpServerOptions {
   const { bodyBytesMax, requestTimeoutMs, raftTimeoutMs, requestsMax, connectionsMax, origins, hosts } = config;
   return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
+}
+
+/** `fromFlags` are the settings of `quorate-etcd`, which keeps etcd's limits. */
+function etcdSettingsOf(config: Config, fromFlags: Partial<EtcdSettings> | undefined): EtcdSettings {
+  const { txnOperationsMax = ETCD_DEFAULTS.txnOperationsMax, electionTimeoutMs: electionMs } = config;
+  return { ...ETCD_DEFAULTS, ...(fromFlags ?? { txnOperationsMax }), electionMs };
 }
