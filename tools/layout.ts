@@ -24,7 +24,7 @@ const ORDER: Readonly<Record<string, string>> = {
   store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
   'etcd-files': '.',
   archive: 'common bucket format read .',
-  api: 'common node arguments store recipes recipes/queue recipes/schedule .',
+  api: 'common node arguments store recipes recipes/queue recipes/schedule recipes/transact .',
   replica: `seams wal wire
     core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
     adapters/system adapters/disk adapters/tcp adapters/tls etcd-conversion

@@ -31,6 +31,7 @@ const SECOND_TIER = [
     'etcdctl.',
     'permissions.',
     'programs.',
+    'store/descending.',
     'store/once-limits.',
     'tracing.',
   ]

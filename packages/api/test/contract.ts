@@ -5,6 +5,7 @@ import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
 import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { type Opened, type StoreKind } from './stores.js';
+import { testTransactions } from './transact-contract.js';
 
 /** Awaits a call that must fail, and returns the `kind` and `outcome` fields of its error. */
 async function errorOf(call: Promise<unknown>): Promise<readonly [kind: string, outcome: string]> {
@@ -55,6 +56,8 @@ export function testContract(kind: StoreKind): void {
       assert.equal((await store.kv.get('app/a', { revision: first.revision }))?.value.toString(), 'one');
       assert.equal(await store.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
     });
+
+    testTransactions(() => opened);
 
     test('ranges and scans', async () => {
       for (const digit of '31542') await store.kv.put(`app/r/${digit}`, digit);

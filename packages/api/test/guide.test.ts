@@ -14,6 +14,7 @@ import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { transformSync } from 'rolldown/utils';
 import { userFolder } from './user-folder.js';
 
 const ROOT = fileURLToPath(new URL('../../../..', import.meta.url));
@@ -25,8 +26,8 @@ const filesIn = (folder: string): string[] =>
 
 const PAGES = ['README.md', 'docs/start.md', 'docs/concepts.md', ...filesIn('docs/guide')];
 /** A block of JavaScript on a page, with the link to its file if there is one. */
-const BLOCK = /(\[(examples\/[\w/-]+\.mjs)\]\(\S+\):\n\n)?```js\n[^]*?```/g;
-const EXAMPLES = filesIn('examples').filter((file) => file.endsWith('.mjs'));
+const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
+const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
 /** Programs that run until they are stopped. example.test.ts runs them, and kills processes meanwhile. */
 const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs'];
 
@@ -94,6 +95,10 @@ function installed(program: string): string {
   return folder;
 }
 
+function withoutTypes(file: string, program: string): string {
+  return file.endsWith('.mts') ? transformSync(file, program).code : program;
+}
+
 /** Changes a program as the guide says: the store comes from connect() instead of open(). */
 function connected(program: string, endpoint: string): string {
   return program
@@ -105,7 +110,7 @@ function connected(program: string, endpoint: string): string {
 /** Runs the programs, and compares their output with their comments. The process must end by itself. */
 async function checkOutput(files: readonly string[], adapt: (program: string) => string, store = ''): Promise<void> {
   assert.ok(files.length >= 10);
-  const cwds = files.map((file) => installed(adapt(read(file))));
+  const cwds = files.map((file) => installed(withoutTypes(file, adapt(read(file)))));
   const { stdout, stderr } = await promisify(execFile)(
     process.execPath,
     ['--input-type=module', '-e', RUNNER, ...cwds],
@@ -148,8 +153,10 @@ async function checkWebServers(adapt: (program: string) => string): Promise<void
 test('every program on a page equals its file in examples/, and every file is on a page', () => {
   for (const page of PAGES) {
     const wanted = read(page).replace(BLOCK, (block, link?: string, file?: string) => {
+      // A fragment of TypeScript needs no file.
+      if (file === undefined && block.startsWith('```ts')) return block;
       assert.ok(file !== undefined, `${page}: move this program to examples/, and link to it:\n${block}`);
-      return `${link}\`\`\`js\n${read(file)}\`\`\``;
+      return `${link}\`\`\`${file.slice(-2)}\n${read(file)}\`\`\``;
     });
     if (process.env['REWRITE'] === '1') writeFileSync(path.join(ROOT, page), wanted);
     assert.ok(read(page) === wanted, `${page} differs from examples/: run this test with REWRITE=1`);

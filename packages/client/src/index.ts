@@ -52,6 +52,7 @@ export type {
   StoreWatch,
   StoreWatchOptions,
   TimeToLive,
+  Tx,
   TxnResult,
   UpdateSettings,
   Value,

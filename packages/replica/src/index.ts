@@ -43,6 +43,7 @@ export type {
   Store as AnyStore,
   StoreWatch,
   StoreWatchOptions,
+  Tx,
   Txn,
   UpdateSettings,
   Value,

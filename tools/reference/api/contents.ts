@@ -25,7 +25,16 @@ export const PAGES: readonly Page[] = [
     sections: {
       'The store': ['AnyStore'],
       Keys: ['AnyStore.kv'],
-      Transactions: ['AnyStore.txn', 'index:Txn', 'index:when', 'index:op', 'Condition', 'Operation'],
+      Transactions: [
+        'AnyStore.transact',
+        'index:Tx',
+        'AnyStore.txn',
+        'index:Txn',
+        'index:when',
+        'index:op',
+        'Condition',
+        'Operation',
+      ],
       Watches: ['AnyStore.watch'],
       Leases: ['AnyStore.leases'],
     },

@@ -4,13 +4,12 @@ import { CALL } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { backoffMs } from '../common/backoff.js';
 import { type Bounds, budget } from '../common/bounds.js';
-import { pause } from '../common/clock.js';
+import { CONFLICT } from '../common/contention.js';
 import { copyOf } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
-import { octets } from '../common/octets.js';
+import { idOf, octets } from '../common/octets.js';
 import { showCallers } from '../common/stacks.js';
 import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
@@ -48,8 +47,12 @@ export interface FollowSettings {
 const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
-/** Longest pause in milliseconds before update() tries again. */
-const PAUSE_MS_MAX = 100;
+/** What a transaction needs of a typed value. */
+interface ValueParts {
+  readonly key: Uint8Array;
+  encode(value: unknown): Bytes | Promise<Bytes>;
+  decode(found: KeyValue | undefined): Promise<unknown>;
+}
 
 /**
  * A key with a typed value. `Input` is the type that you write, and `Output` is the type that you read. The two types differ if the schema
@@ -74,6 +77,12 @@ export class Value<Input, Output = Input, Absent = undefined> {
     this.#codec = codec;
     this.#initial =
       initial === undefined ? undefined : (checks.optionsOf('value', initial, INITIAL) as Initial<Output>);
+  }
+
+  /** Returns undefined for anything but a typed value. @internal */
+  static partsOf(value: unknown): ValueParts | undefined {
+    if (!(value instanceof Value)) return undefined;
+    return { key: value.#key, encode: (input) => value.#codec.encode(input), decode: (found) => value.#read(found) };
   }
 
   /** Reads the value. For a missing key, returns the initial value or undefined. */
@@ -109,7 +118,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const left = budget(this.#store.clock, taken);
     const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
     const writes = BasicStore.writesOf(this.#store);
-    for (let attempts = 1; ; attempts += 1) {
+    return await writes.contention.run<Output>(left, async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
       // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
@@ -126,20 +135,19 @@ export class Value<Input, Output = Input, Absent = undefined> {
       const next = await this.#codec.encode(await make(copyOf(old)));
       await this.#codec.checkUpdate?.(old, next);
       const written = await this.#codec.decode(octets(next));
+      if (!mayCommit([idOf(this.#key)])) return CONFLICT;
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
         // Preserve the key's existing lease, and with it the TTL.
         ...(found !== undefined && found.lease !== 0n && !hasLease && { keepLease: true }),
       } as PutOptions);
-      if (succeeded) {
-        if (taken.once === undefined) return written;
-        // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
-        // that is really stored. An error of that read would wrongly say that nothing was written.
-        return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
-      }
-      await pause(this.#store.clock, this.#store.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), taken.signal);
-    }
+      if (!succeeded) return CONFLICT;
+      if (taken.once === undefined) return written;
+      // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
+      // that is really stored. An error of that read would wrongly say that nothing was written.
+      return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
+    });
   }
 
   /**

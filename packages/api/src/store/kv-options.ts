@@ -3,6 +3,7 @@ import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Check, Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
+import type { Bytes } from '../arguments/values.js';
 import { PUT, type PutSettings, type UpdateSettings } from './operations.js';
 import { GUARDS, type Guards } from './writes.js';
 
@@ -34,7 +35,11 @@ export interface RangeOptions extends GetOptions, SelectionOptions {
   readonly keysOnly?: boolean;
   /** Whether to return only `count` and `revision`. Default: false. */
   readonly countOnly?: boolean;
-  /** Default: by key, ascending. */
+  /** Whether to begin with the last key. Default: false. */
+  readonly descending?: boolean;
+  /** The last key of the previous page. The read continues after it, in its direction. Default: the first page. */
+  readonly after?: Bytes | undefined;
+  /** Another order than that of the keys. The store then visits the whole range, whatever the limit. */
   readonly sort?: Sort;
 }
 
@@ -90,9 +95,18 @@ export const RANGE: Table<RangeOptions> = {
   limit: checks.count,
   keysOnly: checks.flag,
   countOnly: checks.flag,
+  descending: checks.flag,
+  after: checks.bytes,
   sort,
 };
-export const SCAN: Table<ScanOptions> = { ...GET, ...SELECTION, keysOnly: checks.flag, pageKeys: checks.integer(1) };
+export const SCAN: Table<ScanOptions> = {
+  ...GET,
+  ...SELECTION,
+  keysOnly: checks.flag,
+  descending: checks.flag,
+  after: checks.bytes,
+  pageKeys: checks.integer(1),
+};
 export const PUT_OPTIONS: Table<AllPutOptions> = { ...CALL, ...PUT, ...GUARDS };
 export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: checks.flag };
 export const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };

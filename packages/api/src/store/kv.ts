@@ -3,6 +3,7 @@
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import { ownBytes } from '../arguments/checks.js';
 import { COMMON, type Dialect } from '../arguments/dialect.js';
+import { rangeAfter } from '../arguments/key-order.js';
 import { checks } from '../arguments/kinds.js';
 import {
   type KeyRange,
@@ -14,7 +15,8 @@ import {
   type SelectionOptions,
 } from '../arguments/selection.js';
 import { type Bytes, textOf } from '../arguments/values.js';
-import { StoreError } from '../common/errors.js';
+import { budget } from '../common/bounds.js';
+import { invalid, StoreError } from '../common/errors.js';
 import { showCallers, withCaller } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
@@ -42,6 +44,8 @@ import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js'
 import { Txn } from './txn.js';
 import type { GuardedResult, Guards, Writer } from './writes.js';
 
+/** Most keys in one request of getMany(). This is etcd's default limit on the operations of a transaction. */
+const REQUEST_KEYS_MAX = 128;
 const PAGE_KEYS_DEFAULT = 1_000;
 /** Number of keys to request for the first page, before the size of the values is known. */
 const FIRST_PAGE_KEYS = 32;
@@ -86,9 +90,23 @@ export class Kv {
     }
   }
 
+  /** Reads any number of keys at one revision. The results are in the order of the keys, with undefined for a missing key. */
+  async getMany(keys: readonly Bytes[], options?: GetOptions): Promise<(KeyValue | undefined)[]> {
+    const taken = this.#dialect.options('getMany', options, GET);
+    const all = this.#dialect.check(keysOf, 'keys', keys);
+    const { found } = await readKeys(
+      this.#backend,
+      all.filter(({ length }) => length > 0),
+      taken,
+    );
+    let next = 0;
+    return all.map(({ length }) => (length > 0 ? found[next++] : undefined));
+  }
+
   /** Reads a range in one response. Reads every key if no range is given. */
   async range<Given extends Selecting<Given, RangeOptions>>(options?: Given): Promise<RangeResult> {
     const taken = this.#dialect.options<RangeOptions>('range', options, RANGE);
+    this.#dialect.check(checkOrder, 'range', taken);
     return await this.#read(this.#dialect.check(readRangeOf, 'range', taken), taken);
   }
 
@@ -182,11 +200,19 @@ export class Kv {
     }
   }
 
-  #read({ key, rangeEnd }: KeyRange, options: RangeOptions): Promise<RangeResult> {
-    const { revision, limit, keysOnly, countOnly, sort } = options;
+  #read(selected: KeyRange, options: RangeOptions): Promise<RangeResult> {
+    const { revision, limit, keysOnly, countOnly, descending, after } = options;
+    const sort = descending === true ? ({ by: 'key', descending } as const) : options.sort;
     const sortTarget = sort && SORT_TARGETS[sort.by];
     const sortOrder = sort && (sort.descending === true ? 'DESCEND' : 'ASCEND');
     const serializable = isSerializable(options);
+    const rest = rangeAfter(selected, after as Uint8Array | undefined, sortOrder === 'DESCEND');
+    if (rest === undefined) {
+      // The empty page still needs a revision. etcd denies an empty range to every user but root, so this read asks for one key.
+      const probe = this.#backend.range({ key: selected.key, revision, serializable, countOnly: true }, options);
+      return probe.then((result) => ({ ...result, count: 0 }));
+    }
+    const { key, rangeEnd } = rest;
     return this.#backend.range(
       { key, rangeEnd, revision, serializable, limit, keysOnly, countOnly, sortTarget, sortOrder },
       options,
@@ -228,15 +254,15 @@ export class Kv {
     return { revision, deleted: deletion.deleted, previous: deletion.previous };
   }
 
-  async *#pages({ key, rangeEnd }: KeyRange, options: ScanOptions): AsyncGenerator<KeyValue, void, undefined> {
+  async *#pages(range: KeyRange, options: ScanOptions): AsyncGenerator<KeyValue, void, undefined> {
     const { pageKeys = PAGE_KEYS_DEFAULT, keysOnly } = options;
-    let first = key;
+    let { after } = options;
     let revision = options.revision ?? 0;
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
     for (;;) {
       let page: RangeResult;
       try {
-        page = await this.#read({ key: first, rangeEnd }, { ...options, revision, limit });
+        page = await this.#read(range, { ...options, after, revision, limit });
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
         if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw withCaller(error);
@@ -249,10 +275,40 @@ export class Kv {
       if (!page.more || last === undefined) return;
       const bytes = page.keyValues.reduce((sum, found) => sum + found.key.length + found.value.length, 0);
       limit = Math.max(1, Math.min(pageKeys, Math.floor((PAGE_BYTES * page.keyValues.length) / bytes)));
-      first = new Uint8Array(last.key.length + 1);
-      first.set(last.key);
+      after = last.key;
     }
   }
+}
+
+/** Reads keys at one revision, which it returns too. */
+export async function readKeys(
+  backend: Backend,
+  keys: readonly Uint8Array[],
+  options: GetOptions,
+): Promise<{ readonly revision: number; readonly found: readonly (KeyValue | undefined)[] }> {
+  const [left, serializable] = [budget(backend.clock, options), isSerializable(options)];
+  const found: (KeyValue | undefined)[] = [];
+  let { revision = 0 } = options;
+  for (let from = 0; from < keys.length; from += REQUEST_KEYS_MAX) {
+    const success = keys
+      .slice(from, from + REQUEST_KEYS_MAX)
+      .map((key) => ({ requestRange: { key, revision, serializable } }));
+    const response = await backend.txn({ success }, left());
+    revision ||= response.revision;
+    for (const result of response.results) found.push(result.kind === 'range' ? result.keyValues[0] : undefined);
+  }
+  return { revision, found };
+}
+
+function keysOf(name: string, keys: unknown): readonly Uint8Array[] {
+  if (!Array.isArray(keys)) throw checks.wrong(name, keys, 'a list of keys');
+  return Array.from(keys, (key, at) => checks.bytes(`${name}[${at}]`, key));
+}
+
+function checkOrder(owner: string, { sort, descending, after }: RangeOptions): void {
+  if (sort === undefined) return;
+  if (descending !== undefined) throw invalid(`${owner} takes either descending or sort`);
+  if (after !== undefined && sort.by !== 'key') throw invalid(`${owner} takes after only in the order of the keys`);
 }
 
 /** Checks a key. The error gives only the type of a wrong key, which may be a value that was passed in the wrong place. */

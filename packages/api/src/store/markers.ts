@@ -86,7 +86,7 @@ function digestOf(keys: readonly Uint8Array[]): string {
   return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
 }
 
-function changedBy({ requestPut, requestDeleteRange, requestTxn }: Operation): readonly Changed[] {
+export function changedBy({ requestPut, requestDeleteRange, requestTxn }: Operation): readonly Changed[] {
   const { success = [], failure = [] } = requestTxn ?? {};
   const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd].filter(
     (key) => key !== undefined,

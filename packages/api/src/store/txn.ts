@@ -11,7 +11,7 @@ import { GUARDS, type Guards, type Writer } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
 
-const COMMIT: Table<CommitOptions> = { ...CALL, ...GUARDS };
+export const COMMIT: Table<CommitOptions> = { ...CALL, ...GUARDS };
 
 const OPERATIONS = ['requestPut', 'requestRange', 'requestDeleteRange', 'requestTxn'] as const;
 

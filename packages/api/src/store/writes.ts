@@ -9,6 +9,7 @@ import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
+import { Contention } from '../common/contention.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, Condition, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import type { Leases } from './leases.js';
@@ -62,6 +63,8 @@ export interface Transaction {
    * - `when`: an optional condition. If the condition is false, no result is saved.
    */
   readonly note?: { readonly text: string | Operation; readonly when?: Condition } | undefined;
+  /** The operations to whose keys a `once` id is scoped. Default: those of both branches. @internal */
+  readonly scope?: readonly Operation[] | undefined;
 }
 
 /** The saved result of an earlier write, returned when a write with the same `once` id is repeated. */
@@ -88,6 +91,8 @@ export interface Writer {
 }
 
 export class Writes implements Writer {
+  /** @internal */
+  readonly contention: Contention;
   readonly #backend: Backend;
   readonly #updates: Updates;
   readonly #memory: Memory;
@@ -96,6 +101,7 @@ export class Writes implements Writer {
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
+    this.contention = new Contention(backend.clock, () => backend.random());
     this.#updates = new Updates(backend, leases);
     const grant = async (ttlMs: number): Promise<bigint> => (await leases.unused({ ttlMs, keepAlive: false })).id;
     this.#memory = new Memory(grant, backend.clock, REMEMBERED_MS);
@@ -107,7 +113,7 @@ export class Writes implements Writer {
     const { compare, success, failure } = transaction;
     if (once !== undefined) {
       const left = budget(this.#backend.clock, options);
-      return this.#markers.use(once, [...success, ...failure], (markers) =>
+      return this.#markers.use(once, transaction.scope ?? [...success, ...failure], (markers) =>
         this.#memory.use(left, (lease) => this.#once(transaction, { markers, lease, fence }, left)),
       );
     }
@@ -119,8 +125,18 @@ export class Writes implements Writer {
 
   /** Returns the revision at which the operations were applied with this `once` id, or undefined if they were not applied. */
   async appliedAt(once: string, operations: readonly Operation[], call: CallOptions): Promise<number | undefined> {
-    const { results } = await this.#markers.use(once, operations, (markers) => this.#read(markers, call));
-    return markerIn(results)?.createRevision;
+    return (await this.lookUp(once, operations, call)).first?.revision;
+  }
+
+  /** Returns the store's revision, and the write that has applied the operations with this `once` id, if there is one. @internal */
+  async lookUp(
+    once: string,
+    operations: readonly Operation[],
+    call: CallOptions,
+  ): Promise<Pick<GuardedResult, 'revision' | 'first'>> {
+    const { revision, results } = await this.#markers.use(once, operations, (markers) => this.#read(markers, call));
+    const marker = markerIn(results);
+    return { revision, ...(marker && { first: firstWriteOf(marker) }) };
   }
 
   /** Makes this store's further writes with the fence fail, although its key may still exist. Returns the function that ends this. */
@@ -172,15 +188,14 @@ export class Writes implements Writer {
     }
     // The write was skipped for one of two reasons: its `once` id was already used, or the lock in its `fence` option is lost.
     // Check the `once` id first. A retry of a write that succeeded must not fail just because the lock has since been released.
-    const { createRevision: revision, value } = markerIn(results) ?? lockLost();
-    const text = textOf(value);
-    return {
-      revision,
-      succeeded: text.startsWith(TRUE),
-      results: [],
-      first: { revision, note: text.slice(1), value: value.subarray(1) },
-    };
+    const marker = markerIn(results) ?? lockLost();
+    const first = firstWriteOf(marker);
+    return { revision: first.revision, succeeded: textOf(marker.value).startsWith(TRUE), results: [], first };
   }
+}
+
+function firstWriteOf({ createRevision, value }: KeyValue): FirstWrite {
+  return { revision: createRevision, note: textOf(value).slice(1), value: value.subarray(1) };
 }
 
 interface Once {

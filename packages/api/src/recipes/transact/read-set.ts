@@ -1,0 +1,102 @@
+/** The reads of one run of a transaction's function. All see one revision, and become the conditions of the commit. */
+import { type Span, spanOf } from '../../arguments/key-order.js';
+import type { KeyRange } from '../../arguments/selection.js';
+import type { Bounds } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import { idOf } from '../../common/octets.js';
+import type { Backend, Condition, KeyValue, RangeResult } from '../../store/backend.js';
+import { readKeys } from '../../store/kv.js';
+import { when } from '../../store/operations.js';
+
+export interface Page {
+  /** 0 for no limit. */
+  readonly limit: number;
+  readonly descending: boolean;
+  readonly keysOnly: boolean;
+}
+
+export class ReadSet {
+  /** Whether a read has found the revision compacted. The function must then run again, even if it has caught that error. */
+  isCompacted = false;
+  readonly #backend: Backend;
+  readonly #left: () => Bounds;
+  /** The revision of all reads, or 0 until the first read has ended. */
+  #revision: number;
+  #firstRead: Promise<unknown> | undefined;
+  readonly #keys = new Map<string, Condition>();
+  readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
+
+  constructor(backend: Backend, left: () => Bounds, revision: number) {
+    this.#backend = backend;
+    this.#left = left;
+    this.#revision = revision;
+  }
+
+  async keys(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
+    if (keys.length === 0) return [];
+    const { found } = await this.#atRevision((revision) =>
+      readKeys(this.#backend, keys, { revision, ...this.#left() }),
+    );
+    for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
+    return found;
+  }
+
+  /** Reads a range. The caller passes the part that it uses to guardRange(). */
+  range(range: KeyRange, { limit, descending, keysOnly }: Page): Promise<RangeResult> {
+    const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
+    return this.#atRevision((revision) => this.#backend.range({ ...request, revision }, this.#left()));
+  }
+
+  /**
+   * Guards a `part` of the range `selected`, in which the store had the keys `found`. A comparison over a range sees only the keys that exist
+   * at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
+   */
+  guardRange(selected: Span, part: KeyRange, found: readonly KeyValue[]): void {
+    const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.#revision + 1 };
+    this.#ranges.set(JSON.stringify(spanOf(part)), { selected, condition });
+    for (const { key, modRevision } of found) this.#guardKey(key, modRevision);
+  }
+
+  /** Conditions that are all true only while every read would still give the same result. */
+  get conditions(): readonly Condition[] {
+    return [...this.#keys.values(), ...Array.from(this.#ranges.values(), ({ condition }) => condition)];
+  }
+
+  /** Returns a name for each key and range that was read and that the transaction changes. Transactions that share a name conflict. */
+  contended(isChanged: (span: Span) => boolean): readonly string[] {
+    const keys = [...this.#keys.keys()].filter((id) => isChanged({ start: id, end: `${id}\0` }));
+    const ranges = Array.from(this.#ranges.values(), ({ selected }) => selected).filter(isChanged);
+    return [...keys, ...ranges.map(({ start }) => start)];
+  }
+
+  #guardKey(key: Uint8Array, modRevision: number): void {
+    this.#keys.set(idOf(key), when.modRevision(key, '=', modRevision));
+  }
+
+  /**
+   * The first read takes the newest revision, and reads beside it wait to learn that revision. All reads are linearizable, so after a
+   * failover a member that lags catches up before it responds.
+   */
+  async #atRevision<Result extends { readonly revision: number }>(
+    read: (revision: number) => Promise<Result>,
+  ): Promise<Result> {
+    while (this.#firstRead !== undefined) await this.#firstRead;
+    const reading = read(this.#revision);
+    if (this.#revision === 0) {
+      const ended = (revision: number): void => {
+        this.#revision = revision;
+        this.#firstRead = undefined;
+      };
+      this.#firstRead = reading.then(
+        ({ revision }) => ended(revision),
+        () => ended(0),
+      );
+    }
+    try {
+      return await reading;
+    } catch (error) {
+      if (error instanceof StoreError && error.code === 'compacted') this.isCompacted = true;
+      throw error;
+    }
+  }
+}

@@ -1,0 +1,189 @@
+/** The argument of a transaction's function. Its reads combine the store's keys (read-set.ts) with the function's writes (write-set.ts). */
+import { ownBytes, type Table } from '../../arguments/checks.js';
+import { contains, rangeAfter, spanOf, successorOf } from '../../arguments/key-order.js';
+import { checks } from '../../arguments/kinds.js';
+import {
+  type KeyRange,
+  readRangeOf,
+  SELECTION,
+  type Selecting,
+  type SelectionOptions,
+} from '../../arguments/selection.js';
+import type { Bytes } from '../../arguments/values.js';
+import { invalid } from '../../common/errors.js';
+import { idOf } from '../../common/octets.js';
+import type { KeyValue, Operation } from '../../store/backend.js';
+import { RANGE, type RangeOptions } from '../../store/kv-options.js';
+import { checkLifetime, PUT, type PutSettings } from '../../store/operations.js';
+import { checkedOperation } from '../../store/txn.js';
+import { Value } from '../value.js';
+import type { Page, ReadSet } from './read-set.js';
+import { keyValueOf, type WriteSet } from './write-set.js';
+
+export interface TxRangeOptions
+  extends SelectionOptions,
+    Pick<RangeOptions, 'limit' | 'descending' | 'after' | 'keysOnly'> {}
+
+export interface TxRangeResult {
+  readonly keyValues: readonly KeyValue[];
+  /** Whether the range has more keys than the limit. */
+  readonly more: boolean;
+  /** Number of keys in the range. Reading it throws if `more` is true, because the transaction guards only the keys that it has read. */
+  readonly count: number;
+}
+
+export type TxPutOptions = Omit<PutSettings, 'previous'>;
+
+const TX_RANGE: Table<TxRangeOptions> = {
+  ...SELECTION,
+  limit: RANGE.limit,
+  descending: RANGE.descending,
+  after: RANGE.after,
+  keysOnly: RANGE.keysOnly,
+};
+const TX_PUT: Table<TxPutOptions> = { lease: PUT.lease, keepLease: PUT.keepLease, ttlMs: PUT.ttlMs };
+
+/** Reads and writes within `store.transact()`. Each method that takes a key also takes a typed value from `store.value()`. */
+export class Tx {
+  readonly #reads: ReadSet;
+  readonly #writes: WriteSet;
+  #pendingReads = 0;
+  #hasEnded = false;
+
+  /** Created by Store.transact(). @internal */
+  constructor(reads: ReadSet, writes: WriteSet) {
+    this.#reads = reads;
+    this.#writes = writes;
+  }
+
+  /** Refuses all further calls. Returns false if a read has not ended. @internal */
+  static end(tx: Tx): boolean {
+    tx.#hasEnded = true;
+    return tx.#pendingReads === 0;
+  }
+
+  /** Reads one key. */
+  get(key: Bytes): Promise<KeyValue | undefined>;
+  get<Input, Output, Absent>(value: Value<Input, Output, Absent>): Promise<Output | Absent>;
+  get(key: unknown): Promise<unknown> {
+    return this.#reading(async () => (await this.#getMany([key]))[0]);
+  }
+
+  /** Reads several keys with few requests. The results are in the order of the keys. */
+  getMany(keys: readonly Bytes[]): Promise<(KeyValue | undefined)[]>;
+  getMany<const Values extends readonly { get(): Promise<unknown> }[]>(
+    values: Values,
+  ): Promise<{ -readonly [At in keyof Values]: Awaited<ReturnType<Values[At]['get']>> }>;
+  getMany(keys: readonly unknown[]): Promise<unknown[]> {
+    return this.#reading(() => this.#getMany(keys));
+  }
+
+  /** Reads a range in the order of its keys. The function runs again if a key is added, changed or deleted in the part that was read. */
+  range<Given extends Selecting<Given, TxRangeOptions>>(options?: Given): Promise<TxRangeResult> {
+    return this.#reading(async () => {
+      const taken = checks.optionsOf<TxRangeOptions>('range', options, TX_RANGE);
+      const { limit = 0, descending = false, keysOnly = false, after } = taken;
+      const range = rangeAfter(readRangeOf('range', taken), after as Uint8Array | undefined, descending);
+      // One key beyond the limit decides `more`, and is guarded like the others.
+      const keyValues =
+        range === undefined ? [] : await this.#page(range, { limit: limit && limit + 1, descending, keysOnly });
+      if (limit === 0 || keyValues.length <= limit) return { keyValues, more: false, count: keyValues.length };
+      const page = { keyValues: keyValues.slice(0, limit), more: true };
+      return Object.defineProperty(page, 'count', { get: refuseCount }) as typeof page & TxRangeResult;
+    });
+  }
+
+  /** Writes a value at the commit. */
+  put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
+  put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: Input, options?: TxPutOptions): void;
+  put(target: unknown, given: unknown, options?: TxPutOptions): void {
+    this.#checkOpen();
+    const settings = checks.optionsOf('put', options, TX_PUT);
+    checkLifetime(settings);
+    const typed = Value.partsOf(target);
+    const encoded = typed === undefined ? given : typed.encode(given);
+    const value =
+      typed !== undefined && encoded instanceof Promise
+        ? encoded.then(ownBytes)
+        : Promise.resolve(checks.bytes('value', encoded));
+    // A schema's refusal fails the commit, which awaits the value only later.
+    value.catch(() => {});
+    this.#writes.write({ key: typed?.key ?? checks.key('key', target), value, settings });
+  }
+
+  /** Deletes one key at the commit. */
+  delete<Input, Output, Absent>(key: Bytes | Value<Input, Output, Absent>): void {
+    this.#checkOpen();
+    this.#writes.write({ key: Value.partsOf(key)?.key ?? checks.key('key', key) });
+  }
+
+  /** Adds operations to the commit, such as `op.increment()` or a prepared job. The function cannot read the keys that they change afterwards. */
+  do(...operations: readonly Operation[]): void {
+    this.#checkOpen();
+    this.#writes.add(operations.map(checkedOperation));
+  }
+
+  async #getMany(targets: readonly unknown[]): Promise<unknown[]> {
+    if (!Array.isArray(targets)) throw checks.wrong('keys', targets, 'a list of keys');
+    const wanted = Array.from(targets, (target) => {
+      const typed = Value.partsOf(target);
+      const key = typed?.key ?? checks.bytes('key', target);
+      // The empty key never exists, like a deleted one.
+      return { typed, key, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
+    });
+    const stored = await this.#reads.keys(wanted.filter(({ write }) => write === undefined).map(({ key }) => key));
+    const results: unknown[] = [];
+    let next = 0;
+    for (const { typed, write } of wanted) {
+      const found = write === undefined ? stored[next++] : await keyValueOf(write);
+      results.push(typed === undefined ? found : await typed.decode(found));
+    }
+    return results;
+  }
+
+  async #page(range: KeyRange, page: Page): Promise<readonly KeyValue[]> {
+    const { limit, descending, keysOnly } = page;
+    const writes = this.#writes.seenBy(range);
+    const deletions = writes.filter(({ value }) => value === undefined).length;
+    const { keyValues: stored } = await this.#reads.range(range, { ...page, limit: limit && limit + deletions });
+    const merged = new Map<string, KeyValue | undefined>(stored.map((found) => [idOf(found.key), found]));
+    for (const write of writes) merged.set(idOf(write.key), await keyValueOf(write, keysOnly));
+    const ids = [...merged.keys()].toSorted();
+    const seen = (descending ? ids.toReversed() : ids)
+      .flatMap((id) => merged.get(id) ?? [])
+      .slice(0, limit || undefined);
+    const last = seen[limit - 1]?.key;
+    const part = last === undefined ? range : rangeThrough(range, last, descending);
+    const span = spanOf(part);
+    this.#reads.guardRange(
+      spanOf(range),
+      part,
+      stored.filter(({ key }) => contains(span, idOf(key))),
+    );
+    return seen;
+  }
+
+  async #reading<Result>(read: () => Promise<Result>): Promise<Result> {
+    this.#checkOpen();
+    this.#pendingReads += 1;
+    try {
+      return await read();
+    } finally {
+      this.#pendingReads -= 1;
+    }
+  }
+
+  #checkOpen(): void {
+    if (this.#hasEnded)
+      throw invalid('tx was used after its function had ended, to no effect: await all work inside the function');
+  }
+}
+
+/** Returns the part of a range that a reader in this direction has passed when it has read `last`. */
+function rangeThrough({ key, rangeEnd }: KeyRange, last: Uint8Array, isDescending: boolean): KeyRange {
+  return isDescending ? { key: last, rangeEnd } : { key, rangeEnd: successorOf(last) };
+}
+
+function refuseCount(): never {
+  throw invalid('tx.range() has no count for a range that exceeds its limit: use `more`, or read without a limit');
+}

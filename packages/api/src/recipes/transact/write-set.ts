@@ -1,0 +1,98 @@
+/** The writes of one run of a transaction's function. They stay in this process until the commit. */
+import { ownBytes } from '../../arguments/checks.js';
+import { contains, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
+import { textOf } from '../../arguments/values.js';
+import { invalid } from '../../common/errors.js';
+import { idOf, octets } from '../../common/octets.js';
+import type { Condition, KeyValue, Operation } from '../../store/backend.js';
+import { changedBy } from '../../store/markers.js';
+import { op, type PutSettings, putOf } from '../../store/operations.js';
+
+/** The last put or deletion of a key. A commit may write each key only once. */
+export interface Write {
+  readonly key: Uint8Array;
+  /** Undefined for a deletion. A promise, because a schema may take time to check the value. */
+  readonly value?: Promise<Uint8Array>;
+  readonly settings?: PutSettings;
+}
+
+export class WriteSet {
+  readonly #writes = new Map<string, Write>();
+  /** The operations of do(), whose effects only the store can compute, and the keys and ranges that they may change. */
+  readonly #operations: Operation[] = [];
+  readonly #unknownKeys = new Set<string>();
+  readonly #unknownRanges: Span[] = [];
+
+  write(write: Write): void {
+    const id = idOf(write.key);
+    if (this.#isUnknown(spanOf(write))) throw mixed(write.key);
+    const earlier = write.settings?.keepLease === true ? this.#writes.get(id) : undefined;
+    if (earlier !== undefined && earlier.value === undefined)
+      throw invalid(`keepLease needs a key that exists, and this transaction has deleted ${textOf(write.key)}`);
+    this.#writes.set(id, earlier?.settings === undefined ? write : { ...write, settings: earlier.settings });
+  }
+
+  add(operations: readonly Operation[]): void {
+    const changed = operations.flatMap(changedBy).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
+    // The store checks an operation's conditions before it applies any write of the commit.
+    const [clash] = [...changed, ...operations.flatMap(conditionsOf).map(spanOf)].flatMap((span) => this.#within(span));
+    if (clash !== undefined) throw mixed(clash.key);
+    for (const operation of operations) this.#operations.push(operation);
+    for (const span of changed) {
+      if (isOneKey(span)) this.#unknownKeys.add(span.start);
+      else this.#unknownRanges.push(span);
+    }
+  }
+
+  /** Returns the writes that a read must see. Throws if the read would have to see an operation of do(). */
+  seenBy(read: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array }): readonly Write[] {
+    const span = spanOf(read);
+    if (!this.#isUnknown(span)) return this.#within(span);
+    const cause = 'an operation of tx.do() changes it, and runs only at the commit';
+    throw invalid(`${textOf(read.key)} cannot be read: ${cause}. Read before tx.do(), or write with tx.put()`);
+  }
+
+  changes(span: Span): boolean {
+    return this.#isUnknown(span) || this.#within(span).length > 0;
+  }
+
+  /** Rejects if a schema has refused a value. */
+  async operations(): Promise<readonly Operation[]> {
+    const own: Operation[] = [];
+    for (const { key, value, settings = {} } of this.#writes.values())
+      own.push(value === undefined ? op.delete(key) : putOf(key, await value, settings));
+    return [...own, ...this.#operations];
+  }
+
+  #within(span: Span): readonly Write[] {
+    const ids = isOneKey(span) ? [span.start] : [...this.#writes.keys()].filter((id) => contains(span, id));
+    return ids.flatMap((id) => this.#writes.get(id) ?? []);
+  }
+
+  #isUnknown(span: Span): boolean {
+    if (this.#unknownRanges.some((range) => overlaps(range, span))) return true;
+    return isOneKey(span) ? this.#unknownKeys.has(span.start) : [...this.#unknownKeys].some((id) => contains(span, id));
+  }
+}
+
+/** Returns a write as the function reads it back. Revisions and version are 0, because only the commit decides them. */
+export async function keyValueOf({ key, value, settings }: Write, keysOnly = false): Promise<KeyValue | undefined> {
+  if (value === undefined) return undefined;
+  const copies = { key: octets(ownBytes(key)), value: octets(ownBytes(keysOnly ? '' : await value)) };
+  return { ...copies, createRevision: 0, modRevision: 0, version: 0, lease: settings?.lease ?? 0n };
+}
+
+function isOneKey({ start, end }: Span): boolean {
+  return end === `${start}\0`;
+}
+
+function conditionsOf({ requestTxn }: Operation): readonly Condition[] {
+  const { compare = [], success = [], failure = [] } = requestTxn ?? {};
+  return [...compare, ...[...success, ...failure].flatMap(conditionsOf)];
+}
+
+function mixed(key: Uint8Array): Error {
+  return invalid(
+    `${textOf(key)} is used by tx.do(), and also written by tx.put() or tx.delete(): use only one of them for a key`,
+  );
+}
