@@ -1,5 +1,5 @@
 /** Mutants that break client responses or the state machine. */
-import { inReplica, inStore, type Mutant, replicaTest, storeTest } from './mutant.js';
+import { inApi, inReplica, inStore, type Mutant, replicaTest, storeTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
   {
@@ -197,5 +197,34 @@ export const requests: readonly Mutant[] = [
     edits: [inReplica('core/requests/requests', 'this.#appliedTerm = term;', '')],
     test: 'packages/simulator/dist/test/liveness-run.test.js',
     outOfReach: 'new requests fill the log in these runs; runs that send nothing new are in that test',
+  },
+  {
+    bug: 'own',
+    name: 'transaction-misses-insertion',
+    planted: 'transact(): a key that is added to a range that was read is no conflict',
+    kind: 'safety',
+    edits: [
+      inApi('recipes/transact/read-set', 'modRevision: this.#revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER'),
+    ],
+    test: 'packages/simulator/dist/test/transactions.test.js',
+    outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
+  },
+  {
+    bug: 'own',
+    name: 'transaction-misses-deletion',
+    planted: 'transact(): a key that is deleted from a range that was read is no conflict',
+    kind: 'safety',
+    edits: [inApi('recipes/transact/read-set', 'this.#guardKey(key, modRevision);', ';')],
+    test: 'packages/simulator/dist/test/transactions.test.js',
+    outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
+  },
+  {
+    bug: 'own',
+    name: 'transaction-reads-two-revisions',
+    planted: 'transact(): concurrent first reads each take the newest revision',
+    kind: 'safety',
+    edits: [inApi('recipes/transact/read-set', 'while (this.#firstRead !== undefined)', 'while (false)')],
+    test: 'packages/simulator/dist/test/transactions.test.js',
+    outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
 ];

@@ -15,6 +15,7 @@ import { type Crew, Processes, RIGHT_CLOCK, type Setting } from './crew.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
 import { barrier, election, lock, semaphore } from './holds.js';
 import { queue, schedule } from './jobs.js';
+import { transact } from './transactions.js';
 
 export type RecipeName =
   | 'barrier'
@@ -27,6 +28,7 @@ export type RecipeName =
   | 'rate-limit'
   | 'schedule'
   | 'semaphore'
+  | 'transact'
   | 'update';
 
 const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
@@ -36,6 +38,7 @@ const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
   barrier,
   counter,
   update,
+  transact,
   once,
   'rate-limit': rateLimit,
   cache,
@@ -53,6 +56,8 @@ const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
 /** Fraction of runs in which clocks may drift more than leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
+/** Transactions wait for no lease to expire, so their runs can be shorter. */
+const SHORT_STORM_SHARE = 0.2;
 const SECOND_MS = 1_000;
 
 /** Generates the scenario for a recipe run from the seed. */
@@ -87,13 +92,22 @@ async function rest(): Promise<void> {
 
 /** Runs one simulation with the given recipe's workload. */
 export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunResult> {
-  return runCrew(CREWS[name], options);
+  return runCrew(CREWS[name], options, name === 'transact' ? SHORT_STORM_SHARE : 1);
 }
 
-export async function runCrew(makeCrew: (setting: Setting) => Crew, options: RunOptions): Promise<RunResult> {
+export async function runCrew(
+  makeCrew: (setting: Setting) => Crew,
+  options: RunOptions,
+  stormShare = 1,
+): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
   await import('@quorate/api/recipes/times');
-  return await runWithGuests(options, recipeScenarioOf(options.seed), (world) => new Processes(world, makeCrew));
+  const scenario = recipeScenarioOf(options.seed);
+  return await runWithGuests(
+    options,
+    { ...scenario, stormMs: stormShare * scenario.stormMs },
+    (world) => new Processes(world, makeCrew),
+  );
 }
 
 /** Runs one simulation, and lets the promise callbacks of its guests run between events. */

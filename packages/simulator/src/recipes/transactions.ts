@@ -1,0 +1,137 @@
+/**
+ * The workload for transact(): random reads and writes of a few keys, beside compactions.
+ *
+ * Each run that writes also puts a receipt, whose revision shows whether and when the run was committed, even if its response was lost.
+ * The judge replays the committed runs one by one in that order. Each must read what it read in the cluster, and the last state must be the
+ * store's.
+ */
+import type { KeyValue, Store, Tx } from '@quorate/api';
+import type { Store as StoreState } from '@quorate/store';
+import { require } from '../checks/violation.js';
+import type { Crew, Setting } from './crew.js';
+import { entriesOf } from './judges.js';
+
+const KEYS = 8;
+const RULE = 'serializable';
+
+type Step =
+  | { readonly kind: 'put'; readonly key: string; readonly value: string }
+  | { readonly kind: 'delete'; readonly key: string }
+  | { readonly kind: 'get'; readonly keys: readonly string[] }
+  | { readonly kind: 'range'; readonly after: string; readonly limit: number; readonly descending: boolean };
+
+interface Call {
+  readonly steps: readonly Step[];
+  readonly isReadOnly: boolean;
+  /** What each run of the function has read. */
+  readonly runs: string[];
+  /** The runs whose results the caller has got. There are several if it has repeated the call with `once`. */
+  readonly returned: number[];
+}
+
+export function transact(setting: Setting): Crew {
+  const calls: Call[] = [];
+  const below = (bound: number): number => Math.floor(setting.random() * bound);
+  const callOnce = async (store: Store): Promise<void> => {
+    await setting.sleep(store, below(100));
+    const id = calls.length;
+    const steps = Array.from({ length: 1 + below(5) }, (_, at) => drawStep(below, `${id}.${at}`));
+    const isReadOnly = steps.every(({ kind }) => kind === 'get' || kind === 'range');
+    const call: Call = { steps, isReadOnly, runs: [], returned: [] };
+    calls.push(call);
+    const work = async (tx: Tx): Promise<number> => {
+      // The steps are not awaited one by one, so first reads are concurrent, and a read must not see a later write.
+      const reads = await Promise.all(steps.map((step) => perform(tx, step)));
+      const run = call.runs.push(reads.join(' | ')) - 1;
+      await setting.sleep(store, below(20));
+      if (!isReadOnly) tx.put(`receipts/${id} ${run}`, '');
+      return run;
+    };
+    const options = below(4) === 0 ? [{ once: `call ${id}` }, { once: `call ${id}` }] : [{}];
+    await all(options.map(async (one) => call.returned.push(await store.transact(work, one))));
+  };
+  return {
+    processes: 3,
+    program: async (store) => {
+      await all([callOnce(store), callOnce(store)]);
+      if (below(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
+    },
+    judge: (state) => judge(calls, state),
+  };
+}
+
+/** Like Promise.all(), but no call outlives the result. */
+async function all(calls: readonly Promise<unknown>[]): Promise<void> {
+  await Promise.allSettled(calls);
+  await Promise.all(calls);
+}
+
+function drawStep(below: (bound: number) => number, value: string): Step {
+  const key = (): string => `t/${below(KEYS)}`;
+  const steps: readonly Step[] = [
+    { kind: 'put', key: key(), value },
+    { kind: 'delete', key: key() },
+    { kind: 'get', keys: [key(), key()].slice(below(2)) },
+    { kind: 'range', after: below(2) === 0 ? '' : key(), limit: below(3), descending: below(2) === 0 },
+  ];
+  return steps[below(steps.length)] as Step;
+}
+
+function shown(found: KeyValue | undefined): string {
+  return found === undefined ? '-' : String(found.value);
+}
+
+async function perform(tx: Tx, step: Step): Promise<string> {
+  if (step.kind === 'get') return (await tx.getMany(step.keys)).map(shown).join();
+  if (step.kind === 'range') {
+    const { after, limit, descending } = step;
+    const { keyValues, more } = await tx.range({ prefix: 't/', after, limit, descending });
+    return `${keyValues.map(shown).join()} ${more}`;
+  }
+  if (step.kind === 'put') tx.put(step.key, step.value);
+  else tx.delete(step.key);
+  return '';
+}
+
+function replay(model: Map<string, string>, step: Step): string {
+  if (step.kind === 'get') return step.keys.map((key) => model.get(key) ?? '-').join();
+  if (step.kind === 'range') {
+    const { after, limit, descending } = step;
+    const keys = [...model.keys()].filter((key) => after === '' || (descending ? key < after : key > after)).toSorted();
+    const page = (descending ? keys.toReversed() : keys).slice(0, limit || undefined);
+    return `${page.map((key) => model.get(key)).join()} ${page.length < keys.length}`;
+  }
+  if (step.kind === 'put') model.set(step.key, step.value);
+  else model.delete(step.key);
+  return '';
+}
+
+function readsOf(model: Map<string, string>, { steps }: Call): string {
+  return steps.map((step) => replay(model, step)).join(' | ');
+}
+
+function judge(calls: readonly Call[], state: StoreState): void {
+  const model = new Map<string, string>();
+  const states = [new Map(model)];
+  const committed = new Map<number, number>();
+  for (const { name } of entriesOf(state, 'receipts/')) {
+    const [id = 0, run = 0] = name.split(' ').map(Number);
+    const call = calls[id] as Call;
+    require(!committed.has(id), RULE, () => `call ${id} was committed twice`);
+    committed.set(id, run);
+    const reads = readsOf(model, call);
+    require(reads === call.runs[run], RULE, () => `call ${id} has read ${call.runs[run]}, and its replay ${reads}`);
+    states.push(new Map(model));
+  }
+  const stored = entriesOf(state, 't/');
+  const isEqual = stored.length === model.size && stored.every(({ name, text }) => model.get(`t/${name}`) === text);
+  require(isEqual, RULE, () => `the store has ${JSON.stringify(stored)}, and the replay ${[...model].join(' ')}`);
+  for (const [id, call] of calls.entries()) {
+    const isKept = call.isReadOnly || call.returned.every((run) => run === committed.get(id));
+    require(isKept, RULE, () => `call ${id} has returned the result of a run that was not committed`);
+    // A run that commits nothing must still have seen one state.
+    const possible = new Set(states.map((one) => readsOf(new Map(one), call)));
+    for (const reads of call.runs)
+      require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state gives`);
+  }
+}
