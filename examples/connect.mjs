@@ -2,5 +2,5 @@ import { connect } from 'quorate/client';
 
 const store = await connect('localhost:2379');
 await store.kv.put('greeting', 'hello');
-console.log(String((await store.kv.get('greeting')).value)); // => hello
+console.log(String((await store.kv.get('greeting'))?.value)); // => hello
 await store.close();

@@ -3,6 +3,6 @@ import { open } from 'quorate';
 const store = await open({ dir: './data' });
 
 await store.kv.put('greeting', 'hello');
-const { value, version } = await store.kv.get('greeting');
-console.log(`${value}, version ${version}`); // => hello, version 1
+const entry = await store.kv.get('greeting');
+console.log(`${String(entry?.value)}, version ${entry?.version}`); // => hello, version 1
 await store.close();

@@ -4,7 +4,7 @@
  *     node together.mjs 1        and 2 and 3 in other terminals: each process is a member of the store
  *     STORE=localhost:2379 node together.mjs 1        the same over the network, for as many processes as you like
  */
-import { open } from 'quorate';
+import { open, StoreError } from 'quorate';
 import { connect } from 'quorate/client';
 
 const number = Number(process.argv[2] ?? 1);
@@ -26,6 +26,7 @@ async function persistently(call) {
     try {
       return await call();
     } catch (error) {
+      if (!(error instanceof StoreError)) throw error;
       if (error.kind !== 'unavailable' && error.kind !== 'outcome-unknown') throw error;
       await new Promise((resolve) => setTimeout(resolve, 100));
     }

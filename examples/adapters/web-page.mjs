@@ -16,7 +16,8 @@ app.use('/admin/store', expressPage(member, { authorize }));
 
 const server = app.listen(0, 'localhost');
 await once(server, 'listening');
-const response = await fetch(`http://localhost:${server.address().port}/admin/store/`);
+const { port } = /** @type {import('node:net').AddressInfo} */ (server.address());
+const response = await fetch(`http://localhost:${port}/admin/store/`);
 console.log(response.headers.get('content-type')); // => text/html; charset=utf-8
 
 server.close();

@@ -10,6 +10,7 @@ const tracer = new BasicTracerProvider({ spanProcessors: [new SimpleSpanProcesso
 
 const current = new AsyncLocalStorage();
 for (const topic of ['call', 'lock', 'job', 'schedule']) {
+  /** @type {any} */
   const channel = tracingChannel(`quorate.${topic}`);
   channel.start.bindStore(current, (event) => {
     const outer = current.getStore();

@@ -14,5 +14,5 @@ function register(name, id) {
 console.log((await register('ada', '7')).succeeded); // => true
 
 const { succeeded, results } = await register('ada', '8');
-console.log(succeeded, `taken by ${results[0].keyValues[0].value}`); // => false taken by 7
+if (results[0].kind === 'range') console.log(succeeded, String(results[0].keyValues[0].value)); // => false 7
 await store.close();

@@ -20,5 +20,5 @@ console.log((await inspectSnapshot(createReadStream('./data.backup'))).keys); //
 await restore({ source: createReadStream('./data.backup'), dir: './data-new', name: 'a', bumpRevision: 1_000_000 });
 
 const restored = await open({ dir: './data-new', name: 'a' });
-console.log(String((await restored.kv.get('greeting')).value)); // => hello
+console.log(String((await restored.kv.get('greeting'))?.value)); // => hello
 await restored.close();

@@ -8,5 +8,5 @@ const stores = await Promise.all(
 await Promise.all(stores.map((store) => store.ready()));
 
 await stores[0].kv.put('a', 'b');
-console.log(String((await stores[2].kv.get('a')).value)); // => b
+console.log(String((await stores[2].kv.get('a'))?.value)); // => b
 await Promise.all(stores.map((store) => store.close()));

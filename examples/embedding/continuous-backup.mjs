@@ -12,5 +12,5 @@ await first.close(); // uploads the rest
 rmSync('./data', { recursive: true }); // the disk is lost
 
 const second = await open({ dir: './data', backup, restore: 'required' });
-console.log(String((await second.kv.get('greeting')).value)); // => hello
+console.log(String((await second.kv.get('greeting'))?.value)); // => hello
 await second.close();

@@ -3,7 +3,7 @@ import { open } from 'quorate';
 const member = await open({ dir: './data' });
 await member.ready();
 
-const operation = { kind: 'lease-grant', lease: 7n, ttlSeconds: 30, timeMs: 0 };
+const operation = /** @type {const} */ ({ kind: 'lease-grant', lease: 7n, ttlSeconds: 30, timeMs: 0 });
 const result = await new Promise((done) => member.door.execute({ operation, limits: undefined }, done));
 
 // The request can fail, for example without a leader. The store can also refuse the operation.

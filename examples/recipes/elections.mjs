@@ -5,7 +5,7 @@ const store = await open({ dir: './data' });
 async function importAll(leadership) {
   // Any process can observe the election, also one that does not campaign.
   for await (const leader of store.leader('importer')) {
-    console.log(leader.name); // => process-1
+    console.log(leader?.name); // => process-1
     break;
   }
   for (let page = 1; page <= 3 && !leadership.signal.aborted; page += 1) {
@@ -14,5 +14,5 @@ async function importAll(leadership) {
 }
 
 await store.lead('importer', importAll, { as: 'process-1' });
-console.log(String((await store.kv.get('import/page')).value)); // => 3
+console.log(String((await store.kv.get('import/page'))?.value)); // => 3
 await store.close();

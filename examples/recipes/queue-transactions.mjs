@@ -1,6 +1,7 @@
 import { op, open, when } from 'quorate';
 
 const store = await open({ dir: './data' });
+/** @type {import('quorate').Queue<{ cents: number }>} */
 const invoices = store.queue('invoices', { timeoutMs: 30_000 });
 
 await invoices.addMany([{ value: { cents: 500 } }, { value: { cents: 700 }, delayMs: 3_600_000 }]);

@@ -1,6 +1,7 @@
 import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
+/** @type {import('quorate').Queue<{ to: string }>} */
 const mails = store.queue('mail', { attempts: 5, retryAfterMs: 100, retryAfterMaxMs: 60_000 });
 
 await mails.add({ to: 'ada@example.com' }, { id: 'order-7' });

@@ -5,8 +5,11 @@ const store = await open({ dir: './data' });
 const app = express();
 
 app.use(async (request, response, next) => {
-  const limit = { count: 2, perMs: 60_000, algorithm: 'token-bucket' };
-  const { allowed, retryAfterMs } = await store.rateLimit(`calls/${request.ip}`, limit);
+  const { allowed, retryAfterMs } = await store.rateLimit(`calls/${request.ip}`, {
+    count: 2,
+    perMs: 60_000,
+    algorithm: 'token-bucket',
+  });
   if (allowed) next();
   else response.set('Retry-After', String(Math.ceil(retryAfterMs / 1_000))).sendStatus(429);
 });

@@ -9,8 +9,8 @@ const schedule = store.scheduled('billing');
 await schedule.trigger();
 await store.clock.advance(1_000);
 
-const { nextAt, runs } = await schedule.status();
-console.log(new Date(nextAt).toISOString()); // => 2030-01-02T03:00:00.000Z
-console.log(runs[0].triggered, runs[0].error); // => true no bank
+const status = await schedule.status();
+console.log(new Date(status?.nextAt ?? 0).toISOString()); // => 2030-01-02T03:00:00.000Z
+console.log(status?.runs[0].triggered, status?.runs[0].error); // => true no bank
 await store.close();
 await billing;

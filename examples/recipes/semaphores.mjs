@@ -8,5 +8,5 @@ function upload() {
 }
 
 await Promise.all([upload(), upload(), upload()]);
-console.log(String((await store.kv.get('uploaded')).value)); // => 3
+console.log(String((await store.kv.get('uploaded'))?.value)); // => 3
 await store.close();

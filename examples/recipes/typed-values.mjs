@@ -5,6 +5,7 @@ const store = await open({ dir: './data' });
 const Settings = z.object({ theme: z.enum(['light', 'dark']), uploadsMax: z.number().default(10) });
 const settings = store.value('config/app', Settings);
 
+// @ts-expect-error TypeScript refuses this value too.
 await settings.put({ theme: 'pink' }).catch((error) => console.log(error.kind)); // => invalid
 await settings.put({ theme: 'light' });
 await settings.update((old) => ({ ...old, theme: 'dark' }));

@@ -11,6 +11,7 @@ function check() {
   build();
   node('node_modules/@biomejs/biome/bin/biome', 'ci', '--colors=off', '.');
   node('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
+  node('node_modules/typescript/bin/tsc', '-p', 'examples');
   node('tools/dist/check.js');
   node('tools/dist/reference/main.js', '--check');
 }

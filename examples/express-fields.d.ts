@@ -1,0 +1,14 @@
+// The fields that the examples add to Express's objects. An application in TypeScript declares its own in the same way.
+export {};
+
+declare module 'express-session' {
+  interface SessionData {
+    visits: number;
+  }
+}
+
+declare module 'node:http' {
+  interface IncomingMessage {
+    user: { role: string };
+  }
+}
