@@ -31,7 +31,7 @@ test-all: test ## `make test`, then `make test-rest`
 test-rest: build ## install etcd and other programs into .tools/, and run the tests that `make test` leaves out
 	@sh tools/install-test-tools.sh
 	@node --version | grep -q '^v24\.' || $(MAKE) --no-print-directory test-node24
-	@node tools/dist/run-tests.js --second-tier --costs $(if $(ONCE),--not-node-24)
+	@node tools/dist/run-tests.js --second-tier --costs $(if $(SHORT),--short)
 
 # TLS, streams and the buffer pool differ between versions of Node.js, so these tests run on a second one.
 test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)

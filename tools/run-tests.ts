@@ -9,7 +9,7 @@ import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, matches, testFiles } from './tests/files.js';
 import { Report } from './tests/report.js';
-import { isFirstTier, NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
+import { isFirstTier, LONGEST, NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
 import { type Limits, runInProcess } from './tests/test-process.js';
 
 const USAGE = `node tools/dist/run-tests.js [OPTION...] [FRAGMENT...]
@@ -19,7 +19,7 @@ which lacks that tier's shell and signals, the portable files take its place.
 
   --second-tier   the files that the first tier leaves out
   --node-24       the files that CI also runs on Node.js 24
-  --not-node-24   leave those files out
+  --short         leave out the longest files, and those for Node.js 24 unless this is that version
   --portable      the files that CI runs on macOS and Windows
   --verbose       print each test, and what it notes
   --costs         print the ten costliest files
@@ -31,7 +31,7 @@ const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
   'second-tier': FLAG,
   'node-24': FLAG,
-  'not-node-24': FLAG,
+  short: FLAG,
   portable: FLAG,
   verbose: FLAG,
   costs: FLAG,
@@ -85,9 +85,10 @@ if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one}
 const isDefault = positionals.length === 0 && !values.portable && !values['node-24'] && !values['second-tier'];
 const isPortable = values.portable || (isDefault && IS_WINDOWS);
 const fragments = [...positionals, ...(isPortable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
+const leftOut = process.versions.node.startsWith('24.') ? LONGEST : [...LONGEST, ...NODE_24];
 const files = all
   .filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault && !isPortable : values['second-tier']))
-  .filter((file) => !(values['not-node-24'] && matches(file, NODE_24)));
+  .filter((file) => !(values.short && matches(file, leftOut)));
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));

@@ -68,6 +68,9 @@ const FIRST_TIER_CLUSTERS = ['failures.', 'secure-start.', 'backup-of-three.'].m
   (part) => `system-tests/test/processes/${part}`,
 );
 
+/** The files that .ci/run leaves to `make test-all`. They take long, and mostly run other projects' programs or repeat a shorter test. */
+export const LONGEST = ['package/applications.', 'deploy/chart-scaling.', 'every-call/every-call.', 'foreign/clients.', 'browser/playground.'];
+
 /** The files that also run on Node.js 24. */
 export const NODE_24 = [
   'tls',
@@ -132,6 +135,6 @@ export function isFirstTier(file: string): boolean {
 
 /** Returns the fragments of these lists that match none of the files. */
 export function staleFragments(files: readonly string[]): string[] {
-  const fragments = [...SECOND_TIER, ...FIRST_TIER_CLUSTERS, ...NODE_24, ...PORTABLE, ...ALONE, ...IN_TURN];
+  const fragments = [...SECOND_TIER, ...FIRST_TIER_CLUSTERS, ...LONGEST, ...NODE_24, ...PORTABLE, ...ALONE, ...IN_TURN];
   return fragments.filter((fragment) => !files.some((file) => matches(file, [fragment])));
 }
