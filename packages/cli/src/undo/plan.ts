@@ -30,6 +30,8 @@ export interface Difference {
   readonly present: Buffer;
   /** The key's present revision, or 0 if the key does not exist. */
   readonly modRevision: number;
+  /** For the delay of a queue's job: its end, in milliseconds since 1970. Otherwise 0. */
+  readonly dueMs: number;
 }
 
 export interface Scope {
@@ -43,8 +45,8 @@ const BATCH_KEYS_MAX = 100;
 const BATCH_BYTES_MAX = 512 * 1024;
 /** Bytes of a present value that are kept for display. */
 export const SHOWN_BYTES = 160;
-/** Fixed bytes of a packed difference: kind u8 | revision f64 | key, value and present value, each after its length u32. */
-const HEAD_BYTES = 21;
+/** Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its length u32. */
+const HEAD_BYTES = 29;
 const NOTHING = Buffer.alloc(0);
 
 export function isWrite({ kind }: Difference): boolean {
@@ -53,6 +55,7 @@ export function isWrite({ kind }: Difference): boolean {
 
 export class Plan {
   readonly counts: Record<Kind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
+  hasDelays = false;
   readonly #packed: Buffer[] = [];
   #open: Difference[] = [];
   #openBytes = 0;
@@ -93,6 +96,7 @@ export class Plan {
     const bytes = HEAD_BYTES + key.length + value.length + present.length;
     if (this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX) this.#pack();
     this.counts[kind] += 1;
+    this.hasDelays ||= difference.dueMs > 0;
     this.#open.push(difference);
     this.#openBytes += bytes;
   }
@@ -101,8 +105,9 @@ export class Plan {
     if (this.#open.length === 0) return;
     const packed = Buffer.allocUnsafeSlow(this.#openBytes);
     let at = 0;
-    for (const { kind, key, value, present, modRevision } of this.#open) {
+    for (const { kind, key, value, present, modRevision, dueMs } of this.#open) {
       at = packed.writeDoubleLE(modRevision, packed.writeUInt8(KINDS.indexOf(kind), at));
+      at = packed.writeDoubleLE(dueMs, at);
       for (const part of [key, value, present]) {
         at = packed.writeUInt32LE(part.length, at);
         at += part.copy(packed, at);
@@ -129,17 +134,25 @@ function unpack(packed: Buffer): Difference[] {
   };
   while (at < packed.length) {
     const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as Kind, packed.readDoubleLE(at + 1)];
-    at += 9;
-    differences.push({ kind, modRevision, key: part(), value: part(), present: part() });
+    const dueMs = packed.readDoubleLE(at + 9);
+    at += 17;
+    differences.push({ kind, modRevision, dueMs, key: part(), value: part(), present: part() });
   }
   return differences;
+}
+
+/** A job's delay has a lease, but no owner who would write it again. Without it, a job that comes back would start at once. */
+function isPendingDelay({ key, value, lease }: Stored): boolean {
+  return lease !== 0n && key.includes('/delays/') && /^\d{13}$/.test(String(value)) && Number(value) > Date.now();
 }
 
 function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: Scope): Difference | undefined {
   const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
   const { key } = (then ?? now) as Stored;
-  const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0 };
+  const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0, dueMs: 0 };
+  if (now === undefined && then !== undefined && isPendingDelay(then))
+    return { ...skipped, kind: 'create', value: then.value, dueMs: Number(then.value) };
   const reason = reasonToLeave({
     isRecord: isBelowRecipes(key) && !isBelowRecipes(scope.prefix),
     hadLease: (then?.lease ?? 0n) !== 0n,

@@ -14,7 +14,8 @@ import type { Difference } from './plan.js';
 /** Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Says where they are. */
 export function save(io: CliIo, revision: number, what: string, differences: Iterable<Difference>): void {
   const [values, deletions]: [Difference[], Difference[]] = [[], []];
-  for (const one of differences) (one.kind === 'delete' ? deletions : values).push(one);
+  // An imported delay would never expire, so its job would never start.
+  for (const one of differences) if (one.dueMs === 0) (one.kind === 'delete' ? deletions : values).push(one);
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
   if (values.length > 0) {
     const place = store(io, `${name}.jsonl`, values);

@@ -20,11 +20,14 @@ type Batch = readonly Difference[];
 
 /** The writes of a plan that are not known to be done. */
 export class Unwritten {
+  /** Most transactions at a time. A job's delay sorts before the job, and must be written first. */
+  readonly atOnceMax: number;
   readonly #batches: Iterator<Batch, undefined>;
   readonly #returned: Batch[] = [];
   readonly #taken = new Set<Batch>();
 
   constructor(plan: Plan) {
+    this.atOnceMax = plan.hasDelays ? 1 : AT_ONCE_MAX;
     this.#batches = plan.batches();
   }
 
@@ -79,7 +82,7 @@ export async function write(store: ClientStore, unwritten: Unwritten, listener: 
     }
   };
   for (;;) {
-    await Promise.all(Array.from({ length: AT_ONCE_MAX }, work));
+    await Promise.all(Array.from({ length: unwritten.atOnceMax }, work));
     if (errors.length === 0) return;
     const [error] = errors.splice(0);
     if (!(await listener.mayRetry(error))) throw error;
@@ -116,7 +119,8 @@ function isUnchanged({ key, modRevision }: Difference): Condition {
   return when.modRevision(key, '=', modRevision);
 }
 
-function operationOf({ kind, key, value }: Difference): Operation {
+function operationOf({ kind, key, value, dueMs }: Difference): Operation {
+  if (dueMs > 0) return op.put(key, value, { ttlMs: Math.max(1, dueMs - Date.now()) });
   return kind === 'delete' ? op.delete(key) : op.put(key, value);
 }
 

@@ -377,3 +377,16 @@ test('a user must be allowed to write the whole prefix, and may ask for times', 
   assert.match((await anna('ls', 'a/', '--at', '1d ago')).err, /the history does not reach/);
   assert.equal((await fetch(`http://${address}/cluster/revision?at=1`)).status, 401);
 });
+
+test('a delayed job comes back with the rest of its delay', async (t) => {
+  const { store, undo } = await started(t);
+  const queue = store.queue('a');
+  await queue.add(1, { id: 'later', delayMs: 3_600_000 });
+  const revision = await fill(store, { mark: '' });
+  await queue.destroy();
+  assert.equal((await undo(revision, ['--yes'])).code, 0);
+  const { delayed, waiting } = await queue.counts();
+  assert.deepEqual([delayed, waiting], [1, 0]);
+  const { grantedSeconds } = await store.leases.timeToLive((await store.kv.get('a/delays/later'))?.lease ?? 0n);
+  assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
+});
