@@ -69,7 +69,13 @@ const FIRST_TIER_CLUSTERS = ['failures.', 'secure-start.', 'backup-of-three.'].m
 );
 
 /** The files that .ci/run leaves to `make test-all`. They take long, and mostly run other projects' programs or repeat a shorter test. */
-export const LONGEST = ['package/applications.', 'deploy/chart-scaling.', 'every-call/every-call.', 'foreign/clients.', 'browser/playground.'];
+export const LONGEST = [
+  'package/applications.',
+  'deploy/chart-scaling.',
+  'every-call/every-call.',
+  'foreign/clients.',
+  'browser/playground.',
+];
 
 /** The files that also run on Node.js 24. */
 export const NODE_24 = [

@@ -82,7 +82,7 @@ export class Contention {
     return { begun, end };
   }
 
-  /** Attempts take no time in a test store, whose timers would wait for the test. */
+  /** A timer would lengthen a shorter pause to a millisecond. */
   async #pause(delayMs: number, signal?: AbortSignal): Promise<void> {
     if (delayMs >= 1) await pause(this.#clock, Math.min(delayMs, PAUSE_MS_MAX), signal);
   }

@@ -20,6 +20,14 @@ const PREFIX = 'quorate/once/';
 /** A key, or the start and the end of a range. */
 type Changed = readonly Uint8Array[];
 
+const standIns = new WeakMap<Operation, Changed>();
+
+/** Makes `key` stand for an operation's keys in the name of a marker. A repeated write would not find a marker with random keys in its name. */
+export function markedAs(key: string, operation: Operation): Operation {
+  standIns.set(operation, [octets(key)]);
+  return operation;
+}
+
 export class Markers {
   /** False once the store has denied a request for its shared marker alone. Every further denial would add a line to the audit log. */
   #mayShare = true;
@@ -30,7 +38,7 @@ export class Markers {
     operations: readonly Operation[],
     request: (markers: readonly Uint8Array[]) => Promise<Result>,
   ): Promise<Result> {
-    const changed = operations.flatMap(changedBy);
+    const changed = changedBy(operations, standIns);
     // A transaction that changes no key has no own marker, and repeating it does no harm.
     const own = changed.length === 0 ? [] : [ownMarkerOf(once, changed)];
     const shared = [octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)];
@@ -86,10 +94,19 @@ function digestOf(keys: readonly Uint8Array[]): string {
   return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
 }
 
-export function changedBy({ requestPut, requestDeleteRange, requestTxn }: Operation): readonly Changed[] {
-  const { success = [], failure = [] } = requestTxn ?? {};
-  const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd].filter(
-    (key) => key !== undefined,
-  );
-  return [...(own.length === 0 ? [] : [own]), ...[...success, ...failure].flatMap(changedBy)];
+/** Returns the keys and ranges that the operations may change, in any branch. */
+export function changedBy(
+  operations: readonly Operation[],
+  replaced?: WeakMap<Operation, Changed>,
+): readonly Changed[] {
+  return operations.flatMap((operation) => {
+    const standIn = replaced?.get(operation);
+    if (standIn !== undefined) return [standIn];
+    const { requestPut, requestDeleteRange, requestTxn } = operation;
+    const { success = [], failure = [] } = requestTxn ?? {};
+    const own = [requestPut?.key, requestDeleteRange?.key, requestDeleteRange?.rangeEnd].filter(
+      (key) => key !== undefined,
+    );
+    return [...(own.length === 0 ? [] : [own]), ...changedBy([...success, ...failure], replaced)];
+  });
 }

@@ -10,7 +10,7 @@ import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
 import { type Claim, type Claims, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
-import { isJobError } from './job-error.js';
+import { isJobError, JobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
 import type { JobHandler, WorkedQueue, WorkOptions } from './options.js';
 
@@ -23,7 +23,31 @@ export interface Workplace<Type> {
   readonly onFailure: WorkOptions<Type>['onFailure'];
   /** Aborted when the handlers must end, because the worker stops. */
   readonly interrupted: AbortSignal;
+  /** The calls of `onFailure` that have not ended. They take no slot, but a worker that stops waits for them. */
+  readonly hooks: Set<Promise<void>>;
 }
+
+/** Why the handler's signal was aborted: `stop` of the worker, or `loss` of the claim. */
+type Interruption = 'none' | 'stop' | 'loss';
+
+/**
+ * What becomes of an attempt that has not succeeded. An `excused` attempt does not count. With `excused-unless-only`, it counts for a job
+ * with one attempt, which applications choose for work that must not be repeated.
+ */
+type End = 'failed' | 'excused' | 'excused-unless-only';
+
+const ENDS = {
+  'never started': { none: 'failed', stop: 'excused', loss: 'excused' },
+  'threw JobError, or timed out': { none: 'failed', stop: 'failed', loss: 'failed' },
+  'threw the abort': { none: 'failed', stop: 'excused', loss: 'excused-unless-only' },
+  // Many libraries turn an abort into an error of their own.
+  'threw, and had the signal': { none: 'failed', stop: 'excused-unless-only', loss: 'excused-unless-only' },
+  threw: { none: 'failed', stop: 'failed', loss: 'excused-unless-only' },
+  'outlasts close()': { none: 'failed', stop: 'excused-unless-only', loss: 'failed' },
+} as const satisfies Record<string, Record<Interruption, End>>;
+
+/** Depth to which the causes of an error are searched for an abort. */
+const CAUSES_MAX = 8;
 
 export class Attempt<Type> {
   readonly claim: Claim;
@@ -33,6 +57,8 @@ export class Attempt<Type> {
   #ends: Linked | undefined;
   #isLost = false;
   #hasStarted = false;
+  #hasSignal = false;
+  #isOnly = true;
   /** Set once the time limit has passed. */
   #timeout: StoreError | undefined;
   #endRevocation: (() => void) | undefined;
@@ -54,21 +80,20 @@ export class Attempt<Type> {
     const { store, queue, claims } = this.#place;
     const { alone, shared, wasAlone } = this.claim.crashes;
     const attempts = job.attempts ?? queue.attempts;
+    this.#isOnly = attempts === 1;
     const earlier = job.failures + (job.excused ?? 0) + alone + shared;
     // Applications choose one attempt for work that must not be repeated, so no crash is excused then.
     if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
       return await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
     }
     const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
-    const failed = async (error: unknown): Promise<boolean> => {
-      // An error after an abort is no failure of the job: handlers often throw when their signal fires. The only attempt is excused by a
-      // stop alone, since a lost claim is a crash to every other worker.
-      const isCrash = attempts === 1 && this.#hasStarted && (this.#isLost || this.#leased.aborted);
-      return this.#isAborted && !isCrash && this.#timeout === undefined ? false : await record(error);
-    };
+    const failed = async (error: unknown): Promise<boolean> =>
+      !this.#isExcused(this.#conductOf(error)) && (await record(error));
     // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
     const done = (effects: Effects): Promise<boolean> =>
-      effects.isEmpty ? finish().then(() => true) : claims.finishWith(this.claim, job, effects).catch(record);
+      effects.isEmpty
+        ? finish().then(() => true)
+        : claims.finishWith(this.claim, job, effects).catch((error: unknown) => record(finalIfInvalid(error, effects)));
     const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
     if (!isRecorded) await claims.giveBack(this.claim);
   }
@@ -78,8 +103,26 @@ export class Attempt<Type> {
     this.#endRevocation?.();
   }
 
-  get #isAborted(): boolean {
-    return this.#isLost || this.#leased.aborted || this.#place.interrupted.aborted;
+  /** Call this when close() waits no longer for the handler. The end of the process would otherwise count as the job's crash. */
+  async abandon(): Promise<void> {
+    if (this.#isExcused('outlasts close()')) await this.#place.claims.excuse(this.claim);
+  }
+
+  get #interruption(): Interruption {
+    if (this.#isLost || this.#leased.aborted) return 'loss';
+    return this.#place.interrupted.aborted ? 'stop' : 'none';
+  }
+
+  #conductOf(error: unknown): keyof typeof ENDS {
+    if (isJobError(error) || this.#timeout !== undefined) return 'threw JobError, or timed out';
+    if (!this.#hasStarted) return 'never started';
+    if (isAbort(error, this.#place.interrupted)) return 'threw the abort';
+    return this.#hasSignal ? 'threw, and had the signal' : 'threw';
+  }
+
+  #isExcused(conduct: keyof typeof ENDS): boolean {
+    const end = ENDS[conduct][this.#interruption];
+    return end === 'excused' || (end === 'excused-unless-only' && !this.#isOnly);
   }
 
   /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
@@ -107,10 +150,12 @@ export class Attempt<Type> {
     const { id } = entry;
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
-    if (this.#isAborted || this.#timeout !== undefined) throw new Error('the worker has lost the job, or stops');
+    if (this.#interruption !== 'none' || this.#timeout !== undefined)
+      throw new Error('the worker has lost the job, or stops');
     this.#hasStarted = true;
     let hasEnded = false;
     const signalOf = (): AbortSignal => {
+      this.#hasSignal = true;
       this.#ends ??= linked(this.#leased, interrupted);
       if (this.#isLost || this.#timeout !== undefined) this.#ends.abort(this.#timeout);
       if (hasEnded || this.#timeout !== undefined) this.#ends.end();
@@ -139,7 +184,7 @@ export class Attempt<Type> {
 
   /** Records a failed attempt. `added` is 0 if the attempt was an earlier one, and the job has none left. */
   async #fail(error: unknown, attempt: number, added: 0 | 1): Promise<void> {
-    const { store, queue, claims, onFailure } = this.#place;
+    const { store, queue, claims, onFailure, hooks } = this.#place;
     const { claim } = this;
     // The job is parsed again, because the handler may have changed its value.
     const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
@@ -152,6 +197,22 @@ export class Attempt<Type> {
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
     const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
-    await tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed));
+    const hook = store.running(tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
+    hooks.add(hook);
+    void hook.then(() => hooks.delete(hook));
   }
+}
+
+function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
+  if (error === undefined || depth > CAUSES_MAX) return false;
+  const { name, cause } = Object(error) as Partial<Error>;
+  const isClosed = error instanceof StoreError && error.code === 'stopped';
+  return error === signal.reason || name === 'AbortError' || isClosed || isAbort(cause, signal, depth + 1);
+}
+
+/** The store would refuse an invalid completion again, after the handler had done its work again. */
+function finalIfInvalid(error: unknown, { repeatedKey }: Effects): unknown {
+  if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
+  const fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;
+  return new JobError(`the job's completion ${fault}`, { retry: false, cause: error });
 }

@@ -62,6 +62,7 @@ export class Claims {
   readonly #keys: QueueKeys;
   readonly #memory: Memory;
   readonly #isRunning: Condition;
+  readonly #excused = new WeakSet<Claim>();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
   constructor(store: BasicStore, keys: QueueKeys, memory: Memory) {
@@ -106,8 +107,8 @@ export class Claims {
    * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
   async finishWith(done: Claim, job: StoredJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
-    const compare = this.#isUntouched(done);
     const write = (lease: bigint): Promise<TxnResult> => {
+      const compare = this.#excused.has(done) ? [this.#isMine(done)] : this.#isUntouched(done);
       const success = [op.txn(conditions, [...operations, ...this.#finishing(done, job, lease)])];
       if (!mayNeedSpace) return commit(this.#store, compare, success);
       return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
@@ -130,6 +131,12 @@ export class Claims {
     const job = alone + shared === 0 ? undefined : jobIn(claim.stored);
     if (job === undefined) await this.#ifMine(claim, this.#releasing(claim));
     else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: 0 });
+  }
+
+  /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */
+  async excuse(claim: Claim): Promise<void> {
+    this.#excused.add(claim);
+    await commit(this.#store, [this.#isMine(claim)], [op.delete(this.#keys.mark(claim.company, claim.entry.id))]);
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */

@@ -1,4 +1,5 @@
 /** Collects the writes that commit together with a job's completion. */
+import { textOf } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
 import type { Condition, Operation } from '../../store/backend.js';
 import { checkedCondition, checkedOperation } from '../../store/txn.js';
@@ -37,6 +38,15 @@ export class Effects implements Completion {
 
   get mayNeedSpace(): boolean {
     return this.operations.some(hasPut);
+  }
+
+  /** A key that two operations write, which the store refuses without naming the key. */
+  get repeatedKey(): string | undefined {
+    const keys = this.operations.flatMap(
+      ({ requestPut, requestDeleteRange }) => (requestPut ?? requestDeleteRange)?.key ?? [],
+    );
+    const sorted = keys.map((key) => textOf(key)).toSorted();
+    return sorted.find((key, at) => key === sorted[at + 1]);
   }
 
   /** Refuses further writes, which would be dropped in silence. Call it when the handler has ended. */

@@ -33,6 +33,9 @@ export class Isolation {
   #isOverdue = false;
   /** The job that runs alone. */
   #holder: object | undefined;
+  #heldSinceMs = 0;
+  /** Whether it is the other jobs' turn, after one has run alone. */
+  #isYielding = false;
   #stopTimer: () => void = () => {};
 
   static of(store: BasicStore): Isolation {
@@ -78,9 +81,10 @@ export class Isolation {
 
   /** Asks to run `job` alone. If the result is false, no further job starts, and the worker is called once the process is idle. */
   request(worker: Neighbour, job: object): boolean {
-    if (this.#holder !== undefined || (this.#waiter ?? worker) !== worker) return false;
+    if (this.#isYielding || this.#holder !== undefined || (this.#waiter ?? worker) !== worker) return false;
     if (this.#busySlots === 0 || this.#isOverdue) {
       this.#become(undefined, job, () => this.release(job));
+      this.#heldSinceMs = this.#clock.nowMs();
       return true;
     }
     if (this.#waiter === undefined) {
@@ -97,9 +101,24 @@ export class Isolation {
     if (this.#waiter === worker) this.#open();
   }
 
-  /** Lets other jobs start again, if `job` has run alone. */
+  /**
+   * Lets other jobs start again, if `job` has run alone. If any were waiting, they get as much time as `job` took before the next job may
+   * run alone. Twenty long jobs that crashed together would otherwise stop all other queues until the last had run.
+   */
   release(job: object): void {
-    if (this.#holder === job) this.#open();
+    if (this.#holder !== job) return;
+    this.#become(undefined, undefined, undefined);
+    this.#isYielding = true;
+    const resume = (): void => {
+      this.#isYielding = false;
+      this.#open();
+    };
+    void Promise.resolve().then(() => {
+      const busyBefore = this.#busySlots;
+      for (const worker of this.#workers) worker.fill();
+      if (this.#busySlots === busyBefore) resume();
+      else this.#clock.after(this.#clock.nowMs() - this.#heldSinceMs, resume, true);
+    });
   }
 
   #open(): void {

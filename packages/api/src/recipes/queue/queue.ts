@@ -17,6 +17,7 @@ import { jsonOf } from '../../common/json.js';
 import { showCallers } from '../../common/stacks.js';
 import type { Operation, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
+import { markedAs } from '../../store/markers.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
@@ -166,7 +167,8 @@ export class Queue<Type> {
     const taken = checks.optionsOf('prepare', options, ADD);
     const job = this.#additionOf(await this.#encode('the value', value), taken);
     await register(this.#store, this.#keys.name, boundsOf(taken));
-    return op.txn(isUnused(this.#keys, job.id), job.success);
+    const adding = op.txn(isUnused(this.#keys, job.id), job.success);
+    return taken.id === undefined ? markedAs(this.#keys.of('jobs', ''), adding) : adding;
   }
 
   /**

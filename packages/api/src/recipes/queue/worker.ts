@@ -39,7 +39,15 @@ export async function work<Type>(
   });
   const deadline = deadlineOf(store, queue.keys.name, ends, deadlineMs);
   const claims = new Claims(store, queue.keys, queue.memory);
-  const place = { store, queue, claims, handler, onFailure, interrupted: interrupted.signal };
+  const place = {
+    store,
+    queue,
+    claims,
+    handler,
+    onFailure,
+    interrupted: interrupted.signal,
+    hooks: new Set<Promise<void>>(),
+  };
   try {
     await new Worker(place, parallel, ttlMs, ends).run(deadline.clear);
     deadline.throwIfMissed();
@@ -87,14 +95,18 @@ class Worker<Type> implements Neighbour {
   async run(reached: () => void): Promise<void> {
     const { signal } = this.#ends;
     this.#isolation.join(this);
+    const forget = this.#place.store.hold(async () => {
+      await Promise.all(Array.from(this.#attempts.values(), (attempt) => attempt.abandon()));
+    });
     const present = this.#presence.keep(signal, () => this.fill()).catch(this.#stop);
     await this.#follow(reached).catch(this.#stop);
     this.#isolation.withdraw(this);
     await Promise.all([...this.#slots, present, this.#sweeping]);
+    forget();
     this.#isolation.leave(this);
     // After an error, the claims end with the lease.
     await this.#giveBackUnknown().catch(() => {});
-    await this.#presence.end();
+    await Promise.all([this.#presence.end(), ...this.#place.hooks]);
     if (this.#problem !== undefined) throw this.#problem.error;
   }
 

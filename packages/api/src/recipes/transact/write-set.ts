@@ -33,7 +33,7 @@ export class WriteSet {
   }
 
   add(operations: readonly Operation[]): void {
-    const changed = operations.flatMap(changedBy).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
+    const changed = changedBy(operations).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
     // The store checks an operation's conditions before it applies any write of the commit.
     const [clash] = [...changed, ...operations.flatMap(conditionsOf).map(spanOf)].flatMap((span) => this.#within(span));
     if (clash !== undefined) throw mixed(clash.key);

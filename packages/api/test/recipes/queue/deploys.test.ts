@@ -1,0 +1,93 @@
+/** Tests that an attempt counts only a job's own failures, and that no job or hook stops the others. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { JobError, op, type Store } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+
+const wait = (store: Store, ms: number) => new Promise<void>((resolve) => void store.clock.after(ms, resolve));
+
+test('deploys during a long job use up no attempt, and a late completion still counts', async () => {
+  await using store = testStore();
+  await store.queue('q').add(1);
+  const attempts: number[] = [];
+  for (const takesMs of [120_000, 120_000, 120_000, 31_500]) {
+    const app = store.another();
+    void app.queue('q', { attempts: 2 }).work(async ({ attempt }, { completion }) => {
+      attempts.push(attempt);
+      await wait(app, takesMs);
+      completion.do(op.increment('done'));
+    });
+    await store.clock.advance(500);
+    await Promise.all([app.close({ timeoutMs: 33_000 }), store.clock.advance(34_000)]);
+    app.crash();
+    await store.clock.advance(15_000);
+  }
+  assert.deepEqual([attempts, await store.value('done').json().get()], [[1, 1, 1, 1], 1]);
+});
+
+test('a stop excuses only what its abort has caused', async () => {
+  const declined = new Error('declined');
+  const cases: readonly (readonly [number, (context: { signal: AbortSignal }) => unknown, number])[] = [
+    [5, ({ signal }) => new JobError('final', { retry: false, cause: signal.reason }), 0],
+    [5, () => declined, 0],
+    [5, ({ signal }) => signal.aborted && declined, 1],
+    [1, ({ signal }) => signal.aborted && declined, 0],
+    [1, ({ signal }) => new Error('wrapped', { cause: signal.reason }), 1],
+  ];
+  for (const [attempts, errorOf, waiting] of cases) {
+    await using store = testStore();
+    const [queue, stop] = [store.queue('q', { attempts }), new AbortController()];
+    await queue.add(1);
+    await queue.work(
+      (_, context) => {
+        stop.abort();
+        throw errorOf(context);
+      },
+      { signal: stop.signal },
+    );
+    assert.equal((await queue.counts()).waiting, waiting, `${attempts}: ${String(errorOf)}`);
+  }
+});
+
+test('other queues run between the jobs that must run alone', async () => {
+  const store = testStore();
+  await store.queue('exports').addMany([1, 2, 3].map((value) => ({ value })));
+  for (const app of [store.another(), store.another()]) {
+    void app.queue('exports').work(() => wait(app, 60_000), { parallel: 3 });
+    await store.clock.advance(1_000);
+    app.crash();
+    await store.clock.advance(15_000);
+  }
+  const order: string[] = [];
+  void store.queue('exports').work(() => wait(store, 60_000).then(() => order.push('export')), { parallel: 3 });
+  void store.queue('mail').work(() => order.push('mail'));
+  await store.clock.advance(1_000);
+  await store.queue('mail').add(1);
+  await store.clock.advance(300_000);
+  assert.deepEqual(order, ['export', 'mail', 'export', 'export']);
+  await store.close();
+});
+
+test('an invalid completion fails at once and names its key, and a slow onFailure takes no slot', async () => {
+  await using store = testStore();
+  const queue = store.queue('q');
+  await queue.addMany([{ value: 1 }, { value: 2 }]);
+  void queue.work((_, { completion }) => completion.do(op.increment('tea'), op.increment('tea')), {
+    onFailure: () => wait(store, 5_000),
+  });
+  await store.clock.advance(1_000);
+  const errors = (await queue.failed()).map(({ error }) => error.includes('writes the key tea twice'));
+  await store.clock.advance(60_000);
+  assert.deepEqual(errors, [true, true]);
+});
+
+test('once holds for a transaction with a prepared job that has no id', async () => {
+  await using store = testStore();
+  const queue = store.queue('q');
+  for (const _ of [1, 2])
+    await store
+      .txn()
+      .do(op.increment('debited', 100), await queue.prepare(1))
+      .commit({ once: 'a' });
+  assert.deepEqual([await store.value('debited').json().get(), (await queue.counts()).waiting], [100, 1]);
+});
