@@ -26,16 +26,24 @@ export function forkError({ index, writers, files }: Fork): ArchiveError {
   return new ArchiveError('fork', problem, { file: files[1], choices: writers });
 }
 
+/** Also reads a file from before encryption was turned on. Such a file is never restored with a key, but it can show a fork. */
+export async function readToCompare(
+  archive: Archive,
+  log: LogRef,
+  signal?: AbortSignal,
+): Promise<LogFile | ArchiveError> {
+  const file = await archive.readLog(log, signal).catch(asProblem);
+  const isPlain = file instanceof ArchiveError && file.kind === 'plain';
+  return isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : file;
+}
+
 /** Yields the files of a run that have entries in `range`. */
 async function* filesOf(archive: Archive, run: Run, range: IndexRange, signal?: AbortSignal): AsyncGenerator<LogFile> {
   for await (const file of archive.listLogs(run.lastFile.timeline, range.first - 1, signal)) {
     if (file.writer !== run.writer) continue;
-    try {
-      yield await archive.readLog(file, signal);
-    } catch (error) {
-      // A restore reports an unreadable file if it needs that file.
-      asProblem(error);
-    }
+    const read = await readToCompare(archive, file, signal);
+    // A restore reports an unreadable file if it needs that file.
+    if (!(read instanceof ArchiveError)) yield read;
     if (file.last >= range.last) return;
   }
 }

@@ -10,7 +10,7 @@ import type { Archive, LogFile } from '../format/archive.js';
 import { type LogRef, parseLogName } from '../format/names.js';
 import type { Notes } from '../format/notes.js';
 import type { FullRecord } from '../format/records.js';
-import type { Fork } from './forks.js';
+import { type Fork, readToCompare } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
 import type { Run } from './runs.js';
 
@@ -96,8 +96,7 @@ async function ownerOfLog(
   signal: AbortSignal,
 ): Promise<Owner> {
   if (log === undefined || last === undefined) return 'unproven';
-  const isPlain = last instanceof ArchiveError && last.kind === 'plain';
-  let file = isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : last;
+  let file = last instanceof ArchiveError ? await readToCompare(archive, log, signal) : last;
   for (let count = 1; !(file instanceof ArchiveError); count += 1) {
     if (logContradicts(file, own)) return 'copy';
     if (isSaved(file, own) || file.entries.some(({ index }) => own.dateAt(index) !== undefined)) return 'own';
