@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
-import { directDoor } from '@quorate/replica';
+import { directDoor, type ServedDoor } from '@quorate/replica';
 import { Callers } from '@quorate/server/auth/callers';
 import { formatAddress } from '@quorate/server/config/address';
 import { settingKeys, settings } from '@quorate/server/config/settings';
@@ -63,6 +63,25 @@ testModes('status shows every member, also those that do not answer', async (t, 
     problem: `${nobody}: connection refused`,
   });
   assert.equal((await mode.quorate(['status', '-e', nobody])).code, 4);
+});
+
+testModes('status tells a member that only the command cannot reach from one that is down', async (t, mode) => {
+  const member = new FakeMember();
+  const [{ address }, nobody] = [await run(t, mode, member), await nobodyAt()];
+  const members = [address, nobody, nobody].map((at, index) => info(index + 1, `node${index + 1}`, 'p:1', at));
+  const view = { ...member.cluster.status(), members, role: 'follower', leaderId: 0 } as const;
+  const reports = (member.door as ServedDoor).reports ?? assert.fail('the member gives no reports');
+  t.mock.method(reports, 'status', () => view);
+  t.mock.method(reports, 'versionWith', (id: number) => (id === 2 ? 1 : undefined));
+  t.mock.method(member.cluster, 'status', () => view);
+  const { out } = await mode.quorate(['status', '-e', address]);
+  assert.match(out, /^2 +node2 +\S+ +connected .*\n3 +node3 +\S+ +unreachable /m);
+  assert.match(out, /^node2: .*; it runs, because node1 is connected to it: .*\nnode3: \S+ connection refused$/m);
+  assert.match(out, /cannot be named, because node2 runs/);
+  assert.match(
+    (await mode.quorate(['status', '--json', '-e', address])).out,
+    /"reachable":false,[^}]*"seenBy":"node1"/,
+  );
 });
 
 testModes('status says what is wrong with a cluster', async (t, mode) => {

@@ -30,6 +30,8 @@ interface ServedStatus extends MemberStatus {
   /** The reason why the member gives way to a second cluster, if it does. */
   readonly givesWay?: string;
   readonly lacksJoinAddress?: boolean;
+  /** Ids of the members to whose peer port this member has a connection. */
+  readonly connectedTo?: readonly number[];
 }
 
 export interface MemberRow {
@@ -42,12 +44,17 @@ export interface MemberRow {
   readonly problem: string | undefined;
   /** Whether the member responded with an error, which shows that it is not lost. */
   readonly isRefusing?: boolean;
+  /** Whether this command got no connection to the member. A frozen member still accepts one. */
+  readonly isOutOfReach?: boolean;
+  /** Name of a member that is connected to this one, although this command cannot connect. */
+  readonly seenBy?: string;
 }
 
 /** The reason why an address gave no status. */
 interface NoStatus {
   readonly problem: string;
   readonly isRefusing: boolean;
+  readonly isOutOfReach?: boolean;
 }
 
 /** The status table's rows, and the problem descriptions to print below the table. */
@@ -100,7 +107,7 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
   const views = answers.views.filter(({ clusterId }) => clusterId === first.clusterId);
   // Use the member list from the member with the highest applied index, which is the most recent.
   const newest = views.toSorted((left, right) => right.appliedIndex - left.appliedIndex)[0] ?? first;
-  const rows = await Promise.all(newest.members.map((member) => row(ask, member, views)));
+  const rows = (await Promise.all(newest.members.map((member) => row(ask, member, views)))).map(withWitness);
   const strangers = answers.views.filter(({ clusterId }) => clusterId !== first.clusterId);
   const answering = viewsOf(rows);
   const remarks = [
@@ -119,11 +126,11 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
     voters.filter(({ id }) => answering.some((view) => view.id === id)).length >= quorumOf(voters.length);
   const isAlive = isLed || hasMajority;
   if (isAlive || answering.length === 0) return { rows, remarks, isAlive, isAnswered: true };
-  const refusing = rows.find(({ isRefusing }) => isRefusing === true);
-  const best = refusing === undefined ? bestSurvivor(answering) : undefined;
+  const running = rows.find(({ isRefusing, seenBy }) => isRefusing === true || seenBy !== undefined);
+  const best = running === undefined ? bestSurvivor(answering) : undefined;
   return {
     rows,
-    remarks: [...remarks, survivorRemark(best, refusing?.name)],
+    remarks: [...remarks, survivorRemark(best, running?.name)],
     isAlive,
     isAnswered: true,
     survivor: best?.name,
@@ -155,7 +162,10 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   ].map(remarkOf);
   const check = latestCheck(rows);
   if (check !== undefined) remarks.push(...checkProblems(check).map(remarkOf));
-  for (const { name, problem } of rows) if (problem !== undefined) remarks.push(`${name}: ${problem}`);
+  for (const { name, problem, seenBy } of rows) {
+    const advice = `; it runs, because ${seenBy} is connected to it: add an address that works from here to --endpoint`;
+    if (problem !== undefined) remarks.push(`${name}: ${problem}${seenBy === undefined ? '' : advice}`);
+  }
   if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
   return remarks;
 }
@@ -193,6 +203,12 @@ async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[])
   return { id, name, address, status: answer, problem: undefined };
 }
 
+/** Members may advertise addresses that work only in their own network, as in Docker. The other members then know which of them run. */
+function withWitness(one: MemberRow, _index: number, rows: readonly MemberRow[]): MemberRow {
+  const witness = viewsOf(rows).find(({ connectedTo }) => connectedTo?.includes(one.id));
+  return one.isOutOfReach === true && witness !== undefined ? { ...one, seenBy: witness.name } : one;
+}
+
 /** Resolves with a member's status, or with the reason why there is none. */
 export async function askStatus(
   reach: Reach,
@@ -206,7 +222,8 @@ export async function askStatus(
     if (answer.status === 200 && Array.isArray(value.members)) return value;
     return { problem: `${address}: ${value.message ?? `HTTP ${answer.status}`}`, isRefusing: true };
   } catch (error) {
-    if (error instanceof RequestFailure) return { problem: error.message, isRefusing: false };
+    if (error instanceof RequestFailure)
+      return { problem: error.message, isRefusing: false, isOutOfReach: error.kind !== 'lost' && !error.isTlsMismatch };
     if (error instanceof SyntaxError) return { problem: `${address}: this is not a Quorate member`, isRefusing: false };
     throw error;
   }
@@ -218,7 +235,8 @@ function statusTable(rows: readonly MemberRow[]): string {
   const lines = rows.map((one) => {
     const { status: view } = one;
     const head = [memberIdText(one.id), one.name, one.address === '' ? '-' : one.address];
-    if (view === undefined) return [...head, 'unreachable', '-', '-', '-', '-', '-'];
+    if (view === undefined)
+      return [...head, one.seenBy === undefined ? 'unreachable' : 'connected', '-', '-', '-', '-', '-'];
     const numbers = [view.term, view.commitIndex, view.appliedIndex, lagOf(view.appliedIndex, viewsOf(rows))].map(
       String,
     );
@@ -229,8 +247,8 @@ function statusTable(rows: readonly MemberRow[]): string {
 }
 
 function jsonRow(one: MemberRow, _index: number, rows: readonly MemberRow[]): unknown {
-  const { id, name, address, status: view, problem } = one;
-  if (view === undefined) return { id, name, address, reachable: false, problem };
+  const { id, name, address, status: view, problem, seenBy } = one;
+  if (view === undefined) return { id, name, address, reachable: false, problem, seenBy };
   const { role, term, commitIndex, appliedIndex, leaderId, storeBytes, quotaBytes, alarms, clusterVersion } = view;
   const shown = {
     role,

@@ -239,7 +239,9 @@ export class HttpApi implements RequestHandler {
       case 'POST /register-follower':
         return this.#register(request, handlers?.cluster);
       case 'GET /cluster/status':
-        return withMember(({ cluster }) => cluster.status(this.health.misplaced, this.health.lacksJoinAddress));
+        return withMember(({ cluster }) =>
+          cluster.status(this.health.misplaced, this.health.lacksJoinAddress, this.#reports),
+        );
       case 'GET /cluster/revision':
         return withMember(({ keys, cluster }) => keys.revisionAt(query, () => cluster.forces));
       case 'GET /cluster/members':

@@ -7,7 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { excessOf } from '@quorate/proto';
-import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus } from '@quorate/replica';
+import type { Cluster, JoinRequest, Kv, Member, MemberInfo, MemberStatus, ServedDoor } from '@quorate/replica';
 import { withoutPlace } from '../common/backup-problems.js';
 import { findMember, memberIdText } from '../common/member-id.js';
 import * as answers from '../listen/responses.js';
@@ -77,9 +77,12 @@ export class ClusterCalls {
   }
 
   /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */
-  status(givesWay?: string, lacksJoinAddress = false): HttpResponse {
+  status(givesWay?: string, lacksJoinAddress = false, peers?: ServedDoor['reports']): HttpResponse {
+    const ids = peers?.status().members.map(({ id }) => id);
+    const connectedTo = ids?.filter((id) => peers?.versionWith(id) !== undefined);
     const status = {
       ...this.#cluster.status(),
+      ...(connectedTo !== undefined && connectedTo.length > 0 && { connectedTo }),
       ...(givesWay !== undefined && { givesWay }),
       ...(lacksJoinAddress && { lacksJoinAddress }),
     };
