@@ -20,7 +20,7 @@ const COMPOSE_FILE = path.join(DEPLOY, 'compose', 'compose.yaml');
 const CONFINED = path.join(ROOT, 'packages', 'system-tests', 'test', 'deploy', 'confined.py');
 const NAMES = ['node1', 'node2', 'node3'];
 const STATE = '/var/lib/quorate';
-/** Ids that stand for the unit's dynamic user, and for its supplementary group. */
+/** Ids that stand for the unit's user, and for its supplementary group. */
 const [SERVICE_USER, KEYS_GROUP] = [61_234, 61_235];
 
 async function threeHosts(t: TestContext): Promise<{ readonly cluster: ProcessCluster; readonly network: Network }> {
