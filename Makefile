@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-guest test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -45,6 +45,9 @@ test-windows: build ## the installed package and the portable tests with the Win
 test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
 	@sh tools/install-test-tools.sh kubernetes
 	@KUBERNETES=1 node tools/dist/run-tests.js --verbose test/kubeadm/
+
+test-guest: package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
+	@node packages/system-tests/dist/test/guest/bin.js $(PARTS)
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients

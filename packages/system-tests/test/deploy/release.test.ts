@@ -36,7 +36,13 @@ test('actionlint finds nothing in the workflows', async (t) => {
 });
 
 test('shellcheck finds nothing in the scripts', async (t) => {
-  const scripts = ['.ci/run', '.github/build-image.sh', 'tools/install-test-tools.sh'];
+  const guest = ['agent', 'build-image', 'common', 'containers', 'power-cuts', 'unit'];
+  const scripts = [
+    ...guest.map((name) => `packages/system-tests/test/guest/${name}.sh`),
+    '.ci/run',
+    '.github/build-image.sh',
+    'tools/install-test-tools.sh',
+  ];
   await toolFor(t, 'shellcheck')?.run(...scripts.map((file) => path.join(ROOT, file)));
 });
 

@@ -1,0 +1,54 @@
+/** The host's share of the work: the guest's image, and the files that the guest finds in /host. */
+import { execFileSync, spawnSync } from 'node:child_process';
+import { createHash } from 'node:crypto';
+import { cpSync, existsSync, readFileSync, rmSync } from 'node:fs';
+import path from 'node:path';
+import { QUORATE_VERSION } from '@quorate/server/common/version';
+import { unpack } from '@quorate/testkit/releases/frozen';
+import { DEPLOY, ROOT } from '../deploy/tools.js';
+import { Page } from '../processes/example-cluster.js';
+import { SCRIPTS } from './steps.js';
+
+const INSTALL =
+  'apt-get install --no-install-recommends qemu-system-x86 qemu-utils mmdebstrap e2fsprogs debian-archive-keyring';
+
+function need(...programs: readonly string[]): void {
+  const missing = programs.filter((program) => spawnSync(program, ['--version']).error !== undefined);
+  if (missing.length > 0) throw new Error(`The guest needs ${missing.join(', ')}. On Debian: ${INSTALL}`);
+}
+
+/** Returns the image's directory. The image is built once for each version of its script and of Node.js. */
+export function prepareImage(): string {
+  if (process.platform !== 'linux' || process.arch !== 'x64') throw new Error('The guest needs Linux on x64.');
+  need('qemu-system-x86_64', 'qemu-img');
+  const script = path.join(SCRIPTS, 'build-image.sh');
+  const hash = createHash('sha256').update(readFileSync(script)).digest('hex').slice(0, 12);
+  const image = path.join(ROOT, '.tools', 'guest', `${process.version}-${hash}`);
+  if (existsSync(path.join(image, 'disk.raw'))) return image;
+  if (process.getuid?.() !== 0) throw new Error("Only root can build the guest's image.");
+  need('mmdebstrap', 'mkfs.ext4');
+  // A build that was killed may have left the host's /dev mounted in its tree.
+  execFileSync('rm', ['-rf', '--one-file-system', image]);
+  execFileSync('bash', [script, image], { stdio: 'inherit' });
+  return image;
+}
+
+export function prepareFiles(folder: string): void {
+  const archive = `quorate-${QUORATE_VERSION}.tgz`;
+  const run = (line: string): string => execFileSync('sh', ['-c', line], { cwd: folder, encoding: 'utf8' });
+  cpSync(SCRIPTS, folder, { recursive: true });
+  cpSync(DEPLOY, path.join(folder, 'deploy'), { recursive: true });
+  cpSync(path.join(ROOT, 'archives', archive), path.join(folder, archive));
+  cpSync(path.join(ROOT, 'docs', 'operating', 'audit-log.md'), path.join(folder, 'audit-log.md'));
+  const image = run(`node '${path.join(ROOT, 'tools', 'dist', 'image.js')}' --any-node --fast`).trim();
+  cpSync(image, path.join(folder, 'image.tar'));
+  unpack('programs', '0.7.0', path.join(folder, 'old'));
+  cpSync(path.join(SCRIPTS, '..', 'fixtures', 'unit-0.7.0.service'), path.join(folder, 'old', 'quorate.service'));
+
+  // npm would take many minutes in the guest, so the host runs the manual's command, with another prefix.
+  const [before, after] = new Page('deploying').commands('systemd', 1).split('--prefix /usr/local');
+  if (after === undefined) throw new Error('The manual no longer installs into /usr/local.');
+  run(`${before}--prefix installed${after}`);
+  run(`tar -cf installed.tar -C installed --exclude '*.map' --exclude '*.ts' --exclude '*.md' .`);
+  rmSync(path.join(folder, 'installed'), { recursive: true });
+}

@@ -1,0 +1,40 @@
+/** CI boots no guest, so these tests keep the guest's scripts, the manual and the unit in step. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import path from 'node:path';
+import { test } from 'node:test';
+import { ROOT } from '../deploy/tools.js';
+import { Page } from '../processes/example-cluster.js';
+import { PARTS, stepsOf } from './steps.js';
+
+function find(file: string, pattern: RegExp): string {
+  return pattern.exec(readFileSync(path.join(ROOT, file), 'utf8'))?.[1] ?? assert.fail(`${file} lacks ${pattern}`);
+}
+
+function setting(file: string, name: string): string {
+  return find(`deploy/systemd/${file}`, new RegExp(`^#?${name}=(.*)$`, 'm'));
+}
+
+test('the guest finds its commands in the manual, and runs all that call systemd or build an image', () => {
+  const page = new Page('deploying');
+  for (const part of PARTS) assert.match(stepsOf(part, page)[0]?.title ?? '', /^A new machine/);
+  assert.deepEqual(
+    page.untried.filter((commands) => /systemctl|systemd|docker (?:build|run)/.test(commands)),
+    [],
+  );
+});
+
+test("the unit may write the manual's audit log", () => {
+  const file = find('docs/operating/audit-log.md', /QUORATE_AUDIT_LOG=(\/[^`\s]+)/);
+  assert.equal(path.posix.dirname(file), `/var/log/${setting('quorate.service', 'LogsDirectory')}`);
+});
+
+test('both services run as the user of sysusers.conf', () => {
+  const user = find('deploy/systemd/sysusers.conf', /^u (\S+)/m);
+  for (const unit of ['quorate.service', 'quorate-verify.service']) assert.equal(setting(unit, 'User'), user);
+});
+
+test('systemd need not touch the backup share to start a member', () => {
+  const share = find('deploy/systemd/backup.env', /file:\/\/(\S+)/);
+  assert.equal(setting('backup.conf', 'ReadWritePaths'), `-${path.posix.dirname(share)}`);
+});

@@ -1,0 +1,191 @@
+# shellcheck shell=bash
+# The systemd unit, with a cluster of one member. Its backup goes to an NFS server on the same machine.
+export QUORATE_TLS_DIR=certificates QUORATE_ENDPOINTS=node1:2379
+share=/mnt/quorate-backup
+
+evidence() { journalctl --unit 'quorate*' --lines 25 --output cat; }
+
+# curl starts much faster than `quorate`.
+call() {
+  curl -sS --fail-with-body --max-time 10 --cacert certificates/ca.crt --cert certificates/client.crt --key certificates/client.key \
+    "https://node1:2379$1" "${@:2}"
+}
+put() { eventually call /readyz && call "/key/$1" -X PUT --data '{"value":"kept"}'; }
+has() { eventually call /readyz && prints kept call "/key/$1"; }
+uploaded() { prints '"state":"ok"' call /cluster/status && prints '"pendingMs":0[,}]' call /cluster/status; }
+never_restarted() { prints '^0$' systemctl show --value --property NRestarts quorate; }
+
+add_data_disk() {
+  mkfs.ext4 -qF /dev/vdb
+  echo "/dev/vdb $1 ext4" >> /etc/fstab
+  mount --mkdir "$1"
+}
+
+install_unit() {
+  manual 'systemd' 2
+  printf 'QUORATE_EXPECT=1\nSERVICE_RAFT_JOIN_ADDR=node1:2379\n' >> /etc/quorate/quorate.env
+  manual 'systemd' 3
+}
+
+install_backup() {
+  manual 'Continuous backup' 1
+  manual 'Continuous backup' 3
+}
+
+mount_share() {
+  mkdir -p /srv/backup
+  echo '/srv/backup localhost(rw,no_root_squash,no_subtree_check)' > /etc/exports
+  systemctl start nfs-server
+  mount --mkdir -t nfs -o vers=3,nolock,hard,timeo=20 127.0.0.1:/srv/backup $share
+}
+
+# Leaves only the settings and the certificates, and installs the unit and the program of 0.7.0.
+go_back() {
+  systemctl stop quorate
+  if mountpoint -q /var/lib/quorate; then umount /var/lib/quorate; fi
+  sed -i /vdb/d /etc/fstab
+  rm -rf /var/{lib,lib/private,log}/quorate /etc/sysusers.d/quorate.conf /etc/systemd/system/quorate.service.d/backup.conf
+  if id quorate; then userdel quorate; fi
+  cp -r /host/old /usr/local/lib/node_modules/quorate/
+  use_program old/dist
+  cp /host/old/quorate.service /etc/systemd/system/
+}
+
+use_program() {
+  ln -sf "/usr/local/lib/node_modules/quorate/$1/programs/quorate.js" /usr/local/bin/quorate
+  chmod +x /usr/local/bin/quorate
+}
+
+## A new machine gets the package, certificates and a data disk
+unpack_quorate
+quorate certificates node1 node2 node3
+add_data_disk /var/lib/quorate
+
+## The unit starts with TLS, users and an audit log
+install_unit
+grep -o 'QUORATE_AUDIT_LOG=/[a-z/.]*' /host/audit-log.md >> /etc/quorate/quorate.env
+manual 'systemd' 4
+put first
+manual 'systemd' 5
+prints '^quorate$' stat --format %U /var/lib/quorate/member
+fails curl -fsS --cacert certificates/ca.crt https://node1:2379/key/first
+eventually grep '"user":"root".*"first"' /var/log/quorate/audit.jsonl
+
+## A reload changes a setting
+echo QUORATE_QUOTA_BYTES=123456789 >> /etc/quorate/live.env
+systemctl reload quorate
+eventually prints '"quotaBytes":123456789' call /cluster/status
+never_restarted
+
+## The member backs up to a share, and the rehearsal passes
+quorate snapshot save --overwrite backup.db
+openssl rand -hex 32 > keys
+mount_share
+install_backup
+manual 'Continuous backup' 4
+put second
+call /cluster/status | sed -E 's/.*"revision":([0-9]+),"compact.*/\1/' > revision
+cat revision
+eventually uploaded
+manual 'Continuous backup' 5
+
+## The member starts and writes while the share hangs
+systemctl stop nfs-server
+put hanging
+timeout 60 systemctl restart quorate
+put restarted
+fails uploaded
+systemctl start nfs-server
+eventually uploaded
+never_restarted
+
+## The member starts and writes while the share reports errors
+exportfs -ua
+eventually fails ls $share
+timeout 60 systemctl restart quorate
+put stale
+eventually prints '"state":"failing"' call /cluster/status
+never_restarted
+
+## The machine shuts down
+umount --lazy $share
+rmdir $share
+echo 'powering off'
+systemctl poweroff
+
+## The member returns at boot without its share, and uploads once the share is mounted
+has stale
+put last
+eventually prints '"state":"failing"' call /cluster/status
+mount_share
+eventually uploaded
+never_restarted
+tar -cf /host/rescued.tar certificates keys revision backup.db -C /srv backup
+
+## A new machine restores a backup file to its data disk
+unpack_quorate
+tar -xf /host/rescued.tar
+add_data_disk /var/lib/quorate
+install_unit
+manual 'Restore on new machines' 1
+manual 'systemd' 4
+has first
+prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
+never_restarted
+
+## An empty member restores the continuous backup
+systemctl stop quorate
+rm -r /var/lib/quorate/member
+cp -aT backup $share
+install_backup
+manual 'Restore on new machines' 2
+manual 'systemd' 4
+for key in first second hanging restarted stale last; do has $key; done
+eventually uploaded
+
+## Root restores an earlier moment
+systemctl stop quorate
+rm -r /var/lib/quorate/member
+REVISION=$(< revision)
+export REVISION
+manual 'Restore on new machines' 3
+manual 'systemd' 4
+has second
+fails has last
+eventually uploaded
+
+## The unit replaces that of 0.7.0
+go_back
+systemctl daemon-reload
+systemctl start quorate
+put old
+use_program dist
+systemctl restart quorate
+has old
+manual 'Replace a unit with DynamicUser' 1
+manual 'Replace a unit with DynamicUser' 3
+has old
+prints '^quorate directory$' stat --format '%U %F' /var/lib/quorate
+never_restarted
+
+## The unit replaces that of 0.7.0 with a data disk, and does not start before the disk has moved
+go_back
+add_data_disk /var/lib/private/quorate
+systemctl daemon-reload
+systemctl start quorate
+put disk
+use_program dist
+manual 'Replace a unit with DynamicUser' 1
+cp deploy/systemd/quorate.service /etc/systemd/system/
+systemctl daemon-reload
+prints 'Assertion failed' fails systemctl start quorate
+manual 'Replace a unit with DynamicUser' 2
+manual 'Replace a unit with DynamicUser' 3
+has disk
+prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
+never_restarted
+
+## quorate-etcd notifies systemd when it serves
+systemctl stop quorate
+systemd-run --unit quorate-etcd -p Type=notify -p NotifyAccess=all -p User=quorate quorate-etcd --data-dir /var/lib/quorate/etcd
+prints OK etcdctl put a b
