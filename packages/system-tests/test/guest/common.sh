@@ -16,12 +16,13 @@ prints() {
 
 fails() { ! "$@"; }
 
-# Repeats a command until it succeeds, for a minute of the guest's time.
+# Repeats a command until it succeeds, for 40 seconds of the guest's time.
 eventually() {
-  local end=$((SECONDS + 60))
+  local end=$((SECONDS + 40))
   while ((SECONDS < end)); do
     "$@" > /dev/null 2>&1 && return
-    sleep 1
+    # An attempt costs the host more time than this pause.
+    sleep 4
   done
   "$@"
 }

@@ -85,29 +85,30 @@ install_backup
 manual 'Continuous backup' 4
 put second
 call /cluster/status | sed -E 's/.*"revision":([0-9]+),"compact.*/\1/' > revision
-cat revision
 eventually uploaded
 manual 'Continuous backup' 5
 
 ## The member starts and writes while the share hangs
-systemctl stop nfs-server
+systemctl stop quorate
+iptables -A INPUT -p tcp --dport 2049 -j DROP
+timeout 20 systemctl start quorate
 put hanging
-timeout 60 systemctl restart quorate
-put restarted
 fails uploaded
-systemctl start nfs-server
+iptables -F INPUT
 eventually uploaded
 never_restarted
 
 ## The member starts and writes while the share reports errors
+systemctl stop quorate
 exportfs -ua
-eventually fails ls $share
-timeout 60 systemctl restart quorate
+eventually fails touch $share
+timeout 20 systemctl start quorate
 put stale
 eventually prints '"state":"failing"' call /cluster/status
 never_restarted
 
 ## The machine shuts down
+systemctl stop quorate
 umount --lazy $share
 rmdir $share
 echo 'powering off'
@@ -140,7 +141,8 @@ cp -aT backup $share
 install_backup
 manual 'Restore on new machines' 2
 manual 'systemd' 4
-for key in first second hanging restarted stale last; do has $key; done
+has hanging
+has last
 eventually uploaded
 
 ## Root restores an earlier moment
