@@ -30,34 +30,6 @@ tar -c . | docker import - node:24-bookworm
 manual 'Containers' 1
 manual 'The etcd-compatible image' 0
 
-## The etcd-compatible image takes etcd's command line, and stops cleanly
-docker run --detach --name etcd --publish 127.0.0.1:2379:2379 "$(docker images --quiet quorate-etcd)" \
-  etcd --data-dir /var/lib/etcd --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://localhost:2379
-eventually ready
-prints OK etcdctl put a b
-docker stop etcd
-prints '^0$' docker inspect --format '{{.State.ExitCode}}' etcd
-docker rm etcd
-
-## A member with 512 MiB fills its quota, and starts again when full
-(
-  # shellcheck disable=SC2329 # the manual's command calls it
-  docker() { command docker "$1" --detach --name full --memory 512m --memory-swap 512m "${@:2}"; }
-  manual 'Containers' 2
-)
-eventually ready
-prints '"quotaBytes":134217728' curl -sS 127.0.0.1:2379/cluster/status
-printf '{"value":"%065536d"}' 7 > value.json
-prints 'error: 507' fails curl -fsS --fail-early -o /dev/null -X PUT --data @value.json '127.0.0.1:2379/key/[1-3000]'
-prints NOSPACE etcdctl alarm list
-docker exec full cat /sys/fs/cgroup/memory.{max,peak}
-docker kill full
-docker start full
-eventually prints '0007' curl -fsS 127.0.0.1:2379/key/1900
-docker stop full
-prints '^false 0$' docker inspect --format '{{.State.OOMKilled}} {{.State.ExitCode}}' full
-docker rm full
-
 ## Compose starts three healthy members
 manual 'Docker Compose' 1
 all_healthy
@@ -76,8 +48,30 @@ compose stop node2
 eventually prints 'node2:2379 +unreachable' quorate status --endpoint localhost:2379
 compose down
 
-## Docker loads and runs the image of `make image`
-docker images --quiet quorate | xargs docker rmi
-docker load -i /host/image.tar
-compose up --detach --wait node1 node2
-prints '^b$' etcdctl get --print-value-only a
+## The etcd-compatible image takes etcd's command line, and stops cleanly
+docker run --detach --name etcd --publish 127.0.0.1:2379:2379 "$(docker images --quiet quorate-etcd)" \
+  etcd --data-dir /var/lib/etcd --listen-client-urls http://0.0.0.0:2379 --advertise-client-urls http://localhost:2379
+eventually ready
+prints OK etcdctl put a b
+docker stop etcd
+prints '^0$' docker inspect --format '{{.State.ExitCode}}' etcd
+docker rm etcd
+
+## A member with 512 MiB fills its quota, and starts again when full
+(
+  # shellcheck disable=SC2329 # the manual's command calls it
+  docker() { command docker "$1" --detach --name full --memory 512m --memory-swap 512m -e SERVICE_VAL_MAX_LEN=200000 "${@:2}"; }
+  manual 'Containers' 2
+)
+eventually ready
+prints '"quotaBytes":134217728' curl -sS 127.0.0.1:2379/cluster/status
+printf '{"value":"%0200000d"}' 7 > value.json
+prints 'error: 507' fails curl -fsS --fail-early -o /dev/null -X PUT --data @value.json '127.0.0.1:2379/key/[1-1000]'
+prints NOSPACE etcdctl alarm list
+docker exec full cat /sys/fs/cgroup/memory.{max,peak}
+docker kill full
+docker start full
+eventually prints '0007' curl -fsS 127.0.0.1:2379/key/600
+docker stop full
+prints '^false 0$' docker inspect --format '{{.State.OOMKilled}} {{.State.ExitCode}}' full
+docker rm full

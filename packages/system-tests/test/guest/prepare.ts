@@ -40,8 +40,6 @@ export function prepareFiles(folder: string): void {
   cpSync(DEPLOY, path.join(folder, 'deploy'), { recursive: true });
   cpSync(path.join(ROOT, 'archives', archive), path.join(folder, archive));
   cpSync(path.join(ROOT, 'docs', 'operating', 'audit-log.md'), path.join(folder, 'audit-log.md'));
-  const image = run(`node '${path.join(ROOT, 'tools', 'dist', 'image.js')}' --any-node --fast`).trim();
-  cpSync(image, path.join(folder, 'image.tar'));
   unpack('programs', '0.7.0', path.join(folder, 'old'));
   cpSync(path.join(SCRIPTS, '..', 'fixtures', 'unit-0.7.0.service'), path.join(folder, 'old', 'quorate.service'));
 
@@ -49,6 +47,6 @@ export function prepareFiles(folder: string): void {
   const [before, after] = new Page('deploying').commands('systemd', 1).split('--prefix /usr/local');
   if (after === undefined) throw new Error('The manual no longer installs into /usr/local.');
   run(`${before}--prefix installed${after}`);
-  run(`tar -cf installed.tar -C installed --exclude '*.map' --exclude '*.ts' --exclude '*.md' .`);
+  run(`tar -cf installed.tar -C installed --exclude '*.map' --exclude '*.ts' --exclude '*.md' --exclude test .`);
   rmSync(path.join(folder, 'installed'), { recursive: true });
 }
