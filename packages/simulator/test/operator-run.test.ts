@@ -6,7 +6,7 @@ import { runOperator } from '../src/backups/operator/run.js';
 const RUNS = process.env['TEST_RUNS'];
 const FIRST = Number(process.env['TEST_SEED'] ?? 1);
 /** These seeds prune, and find the mutants of mutants/recovery/backups.ts. The totals of fewer seeds would depend on luck. */
-const USUAL = [...Array.from({ length: 20 }, (_, at) => at + 1), 23, 28, 52];
+const USUAL = [...Array.from({ length: 20 }, (_, at) => at + 1), 23, 28];
 const SEEDS = RUNS === undefined ? USUAL : Array.from({ length: Number(RUNS) }, (_, at) => FIRST + at);
 
 test('whatever an operator does, reported moments stay restorable, and no restore gives a wrong state', async (t) => {

@@ -28,10 +28,12 @@ export const backups: readonly Mutant[] = [
     edits: [inArchive('read/lineage', 'parent.notes.unchosen.includes(child.id)', 'false')],
   },
   {
-    ...found,
+    bug: 'own',
     kind: 'liveness',
     name: 'locked-bucket-stops-uploads',
     planted: 'upload: a refused repetition fails although the bucket has the same bytes',
+    test: replicaTest('member/upload/refusing-buckets'),
+    outOfReach: 'these runs have no bucket',
     edits: [inArchive('format/archive', 'Buffer.compare(stored, bytes) !== 0', 'true')],
   },
   {

@@ -30,7 +30,8 @@ it('a backup of 0.7.0 restores to moments before and after an upgrade', async (t
     await member.waitReady();
     await cluster.waitFor(async () => (await member.status())?.backup?.state === 'ok', `${program} uploads`);
     const store = await connect({ endpoints: [`http://${member.address}`] });
-    const { revision } = await store.kv.put(`step/${moments.length}`, program).finally(() => store.close());
+    const { revision } = await store.kv.put(`step/${moments.length}`, program);
+    await store.close();
     const timeMs = 1_000 * Math.ceil((Date.now() + 1) / 1_000);
     moments.push({ revision, timeMs });
     await cluster.waitFor(async () => Date.now() > timeMs, 'the next second');
