@@ -71,7 +71,8 @@ export class FaultyBucket {
           try {
             const result = outcome === 'rejected' ? undefined : { value: perform() };
             if (outcome === 'ok' && result !== undefined) respond = () => resolve(result.value);
-          } catch {
+          } catch (error) {
+            respond = () => reject(error);
             this.#overwritten(name);
           }
           if (isLocked) respond = () => reject(new BucketError('denied', `${name} is locked`));
