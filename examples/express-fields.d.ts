@@ -1,5 +1,5 @@
 // The fields that the examples add to Express's objects. An application in TypeScript declares its own in the same way.
-export {};
+export type User = { role: string };
 
 declare module 'express-session' {
   interface SessionData {
@@ -9,6 +9,6 @@ declare module 'express-session' {
 
 declare module 'node:http' {
   interface IncomingMessage {
-    user: { role: string };
+    user: User;
   }
 }
