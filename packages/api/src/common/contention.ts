@@ -16,7 +16,7 @@ export const CONFLICT: unique symbol = Symbol('conflict');
  */
 export type Attempt<Result> = (mayCommit: (names: readonly string[]) => boolean) => Promise<Result | typeof CONFLICT>;
 
-/** Milliseconds after which an attempt no longer holds up the next caller. Its function may hang, or wait for that very caller. */
+/** Milliseconds after which a turn no longer holds up the next caller. Its function may hang, always lose, or wait for that very caller. */
 const TURN_MS_MAX = 1_000;
 const PAUSE_MS_MAX = 100;
 /** The longest pause after a conflict, as a multiple of the attempt's duration. */
@@ -54,11 +54,13 @@ export class Contention {
     if (first !== CONFLICT) return first;
     const turn = this.#enqueue(names);
     let gapMs = 0;
+    let stopTimer: (() => void) | undefined;
     try {
       await bounded(this.#clock, left(), 'rejected', () => turn.begun);
+      stopTimer = this.#clock.after(TURN_MS_MAX, turn.end);
       for (;;) {
         const begunMs = this.#clock.nowMs();
-        const result = await attempt(() => true).finally(this.#clock.after(TURN_MS_MAX, turn.end));
+        const result = await attempt(() => true);
         const tookMs = this.#clock.nowMs() - begunMs;
         if (result !== CONFLICT) {
           if (this.#random() < GAP_CHANCE) gapMs = GAP_ATTEMPTS * tookMs;
@@ -67,6 +69,7 @@ export class Contention {
         await this.#pause(this.#random() * PAUSE_ATTEMPTS * tookMs, left().signal);
       }
     } finally {
+      stopTimer?.();
       void this.#pause(gapMs).then(turn.end);
     }
   }

@@ -48,10 +48,11 @@ const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
 /** What a transaction needs of a typed value. */
-interface ValueParts {
+export interface ValueParts {
   readonly key: Uint8Array;
   encode(value: unknown): Bytes | Promise<Bytes>;
   decode(found: KeyValue | undefined): Promise<unknown>;
+  readonly checkUpdate: Codec<unknown, unknown>['checkUpdate'];
 }
 
 /**
@@ -82,7 +83,12 @@ export class Value<Input, Output = Input, Absent = undefined> {
   /** Returns undefined for anything but a typed value. @internal */
   static partsOf(value: unknown): ValueParts | undefined {
     if (!(value instanceof Value)) return undefined;
-    return { key: value.#key, encode: (input) => value.#codec.encode(input), decode: (found) => value.#read(found) };
+    return {
+      key: value.#key,
+      encode: (input) => value.#codec.encode(input),
+      decode: (found) => value.#read(found),
+      checkUpdate: value.#codec.checkUpdate?.bind(value.#codec),
+    };
   }
 
   /** Reads the value. For a missing key, returns the initial value or undefined. */

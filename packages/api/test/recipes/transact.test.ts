@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { testStore } from '@quorate/replica/test-store';
+import { z } from 'zod';
 
 test('callers of one key need at most two runs each, also of update()', async () => {
   await using store = testStore();
@@ -47,4 +48,27 @@ test('a function that hangs in its turn holds up the others for a second, and en
   assert.equal(String((await store.kv.get('a'))?.value), 'xx');
   await store.clock.advance(10_000);
   await calls;
+});
+
+test('a caller that always loses does not hold up the others', async () => {
+  await using store = testStore();
+  const count = store.value('count').json({ initial: 0 });
+  const losing = async (): Promise<number> => {
+    await store.kv.increment('count');
+    return await new Promise((resolve) => void store.clock.after(300, () => resolve(0)));
+  };
+  const slow = assert.rejects(count.update(losing, { deadlineMs: 5_000 }), { code: 'timeout' });
+  await store.clock.advance(500);
+  await Promise.all([count.update((old) => old + 1, { deadlineMs: 2_000 }), slow, store.clock.advance(6_000)]);
+});
+
+test('a value that is put back is not transformed twice by its schema', async () => {
+  await using store = testStore();
+  const price = store.value('price', z.object({ cents: z.number().transform((euros) => 100 * euros) }));
+  await price.put({ cents: 5 });
+  await assert.rejects(
+    store.transact(async (tx) => tx.put(price, { cents: 0, ...(await tx.get(price)) })),
+    /second time/,
+  );
+  assert.deepEqual(await price.get(), { cents: 500 });
 });

@@ -41,7 +41,7 @@ const ENDS = {
   'threw JobError, or timed out': { none: 'failed', stop: 'failed', loss: 'failed' },
   'threw the abort': { none: 'failed', stop: 'excused', loss: 'excused-unless-only' },
   // Many libraries turn an abort into an error of their own.
-  'threw, and had the signal': { none: 'failed', stop: 'excused-unless-only', loss: 'excused-unless-only' },
+  'threw, perhaps for the abort': { none: 'failed', stop: 'excused-unless-only', loss: 'excused-unless-only' },
   threw: { none: 'failed', stop: 'failed', loss: 'excused-unless-only' },
   'outlasts close()': { none: 'failed', stop: 'excused-unless-only', loss: 'failed' },
 } as const satisfies Record<string, Record<Interruption, End>>;
@@ -117,7 +117,8 @@ export class Attempt<Type> {
     if (isJobError(error) || this.#timeout !== undefined) return 'threw JobError, or timed out';
     if (!this.#hasStarted) return 'never started';
     if (isAbort(error, this.#place.interrupted)) return 'threw the abort';
-    return this.#hasSignal ? 'threw, and had the signal' : 'threw';
+    const mayBeAbort = this.#hasSignal || (error as Partial<Error> | undefined)?.name === 'AbortError';
+    return mayBeAbort ? 'threw, perhaps for the abort' : 'threw';
   }
 
   #isExcused(conduct: keyof typeof ENDS): boolean {
@@ -205,9 +206,9 @@ export class Attempt<Type> {
 
 function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
   if (error === undefined || depth > CAUSES_MAX) return false;
-  const { name, cause } = Object(error) as Partial<Error>;
+  const { cause } = Object(error) as Partial<Error>;
   const isClosed = error instanceof StoreError && error.code === 'stopped';
-  return error === signal.reason || name === 'AbortError' || isClosed || isAbort(cause, signal, depth + 1);
+  return error === signal.reason || isClosed || isAbort(cause, signal, depth + 1);
 }
 
 /** The store would refuse an invalid completion again, after the handler had done its work again. */

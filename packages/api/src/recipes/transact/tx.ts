@@ -16,7 +16,7 @@ import type { KeyValue, Operation } from '../../store/backend.js';
 import { RANGE, type RangeOptions } from '../../store/kv-options.js';
 import { checkLifetime, PUT, type PutSettings } from '../../store/operations.js';
 import { checkedOperation } from '../../store/txn.js';
-import { Value } from '../value.js';
+import { Value, type ValueParts } from '../value.js';
 import type { Page, ReadSet } from './read-set.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
 
@@ -47,6 +47,8 @@ const TX_PUT: Table<TxPutOptions> = { lease: PUT.lease, keepLease: PUT.keepLease
 export class Tx {
   readonly #reads: ReadSet;
   readonly #writes: WriteSet;
+  /** The last read of each typed value with a schema. */
+  readonly #typedReads = new Map<string, KeyValue | undefined>();
   #pendingReads = 0;
   #hasEnded = false;
 
@@ -101,11 +103,7 @@ export class Tx {
     const settings = checks.optionsOf('put', options, TX_PUT);
     checkLifetime(settings);
     const typed = Value.partsOf(target);
-    const encoded = typed === undefined ? given : typed.encode(given);
-    const value =
-      typed !== undefined && encoded instanceof Promise
-        ? encoded.then(ownBytes)
-        : Promise.resolve(checks.bytes('value', encoded));
+    const value = typed === undefined ? Promise.resolve(checks.bytes('value', given)) : this.#encode(typed, given);
     // A schema's refusal fails the commit, which awaits the value only later.
     value.catch(() => {});
     this.#writes.write({ key: typed?.key ?? checks.key('key', target), value, settings });
@@ -123,6 +121,19 @@ export class Tx {
     this.#writes.add(operations.map(checkedOperation));
   }
 
+  /** A value that was read and is put back gets the check of update(), so that a schema does not transform a field twice. */
+  async #encode(typed: ValueParts, given: unknown): Promise<Uint8Array> {
+    const encoding = typed.encode(given);
+    if (!(encoding instanceof Promise)) return checks.bytes('value', encoding);
+    const id = idOf(typed.key);
+    const [wasRead, found] = [this.#typedReads.has(id), this.#typedReads.get(id)];
+    const encoded = await encoding;
+    // The function may be replacing a stored value that does not fit the schema.
+    const old = wasRead ? await typed.decode(found).catch(() => undefined) : undefined;
+    if (old !== undefined) await typed.checkUpdate?.(old, encoded);
+    return ownBytes(encoded);
+  }
+
   async #getMany(targets: readonly unknown[]): Promise<unknown[]> {
     if (!Array.isArray(targets)) throw checks.wrong('keys', targets, 'a list of keys');
     const wanted = Array.from(targets, (target) => {
@@ -136,6 +147,7 @@ export class Tx {
     let next = 0;
     for (const { typed, write } of wanted) {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
+      if (typed?.checkUpdate !== undefined) this.#typedReads.set(idOf(typed.key), found);
       results.push(typed === undefined ? found : await typed.decode(found));
     }
     return results;
@@ -175,7 +187,9 @@ export class Tx {
 
   #checkOpen(): void {
     if (this.#hasEnded)
-      throw invalid('tx was used after its function had ended, to no effect: await all work inside the function');
+      throw invalid(
+        'tx was used after its function had ended, so the commit lacks this call: await all work inside the function',
+      );
   }
 }
 

@@ -30,6 +30,7 @@ test('a stop excuses only what its abort has caused', async () => {
   const cases: readonly (readonly [number, (context: { signal: AbortSignal }) => unknown, number])[] = [
     [5, ({ signal }) => new JobError('final', { retry: false, cause: signal.reason }), 0],
     [5, () => declined, 0],
+    [1, () => AbortSignal.abort().reason, 0],
     [5, ({ signal }) => signal.aborted && declined, 1],
     [1, ({ signal }) => signal.aborted && declined, 0],
     [1, ({ signal }) => new Error('wrapped', { cause: signal.reason }), 1],
