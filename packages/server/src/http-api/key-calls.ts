@@ -19,6 +19,7 @@ import {
   type ServedDoor,
   type WriteOptions,
 } from '@quorate/replica';
+import { storeError } from '@quorate/replica/serving';
 import { textOf } from '../auth/callers.js';
 import { escapedPieces, PIECE_CHARS } from '../common/json-pieces.js';
 import { momentAt } from '../common/moments.js';
@@ -114,8 +115,8 @@ export class KeyCalls {
         operation: { kind: 'txn', compares, success, failure: [] },
         limits: undefined,
       });
-      if (response.kind !== 'txn') throw new Error(`a conditional deletion has the response ${response.kind}`);
-      if (response.succeeded) return answers.DELETED;
+      if (response.kind === 'error') throw storeError(response);
+      if (response.kind === 'txn' && response.succeeded) return answers.DELETED;
     }
   }
 
