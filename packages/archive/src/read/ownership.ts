@@ -173,6 +173,7 @@ export function mayBeOfCopy(full: Full, runs: readonly Run[], fulls: readonly Fu
   if (known === undefined)
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
   if (known >= index) return false;
+  // The other leader may have left only a full too: one between `known` and this full, or a later one that it began from before this full.
   const isRival = (other: Full): boolean =>
     other.index > known && (other.index <= index || (knownTo(other, runs) ?? index) < index);
   return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);

@@ -123,6 +123,22 @@ it('starts empty where the prefix holds no backup, and says so', async (t) => {
   await site.saw(/a backup-warning/);
 });
 
+it('does not restore alone while a cluster dials it that the backup does not name', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
+  const first = await open({ dir: path.join(site.root, 'lost'), name: 'a', peer });
+  const join: OpenOptions['join'] = (request) => first.cluster.join(request);
+  const second = await open({ dir: path.join(site.root, 'b'), name: 'b', peer: { listen: '127.0.0.1:0' }, join });
+  t.after(() => second.close({ timeoutMs: 200 }));
+  await second.ready();
+  await first.close();
+  const restored = site.open('a', { peer });
+  await site.saw(/a waiting-to-restore a running cluster dials/);
+  await second.close({ timeoutMs: 200 });
+  assert.equal(await saved(await restored), 'yes');
+});
+
 it('waits at a bare mount point if a backup is required', async (t) => {
   const site = new Site(t);
   await site.save();

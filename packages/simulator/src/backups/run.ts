@@ -45,7 +45,7 @@ function drawLimits(random: Stream, { electionTicks, tickMs, stormMs }: Scenario
     intervalMs: periodMs,
     lookMs: periodMs,
     keepMs: stormMs * random.pick([0.1, 1_000]),
-    renewalsMs: 4 * periodMs,
+    slowPeriodMs: 4 * periodMs,
     fileBytes: random.pick([256, 8_192, 1_000_000]),
     partBytes: random.pick([2_048, 65_536]),
     fullMs: stormMs * random.pick([0.2, 1_000]),

@@ -30,6 +30,9 @@ export type BootStep =
   /** Looks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 
+/** Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second (tcp/limits.ts). */
+export const CALLER_MS = 1_500;
+
 export type BootAnswer = undefined | JoinAnswer | Caller | Consulted | BackupAnswer;
 
 export type BackupAnswer =

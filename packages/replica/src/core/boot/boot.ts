@@ -21,6 +21,7 @@ import type { StateMachine } from '../state/state-machine.js';
 import {
   type Booting,
   type BootstrapList,
+  CALLER_MS,
   type Caller,
   type JoinAnswer,
   type JoiningMember,
@@ -72,11 +73,6 @@ export interface Booted {
   readonly recovered: RecoveredState;
 }
 
-/**
- * Milliseconds that a new member waits for a connection from an existing cluster that may have just added the member. Such a cluster would
- * connect within this time, because its members retry their connections within a second (tcp/limits.ts).
- */
-export const CALLER_MS = 1_500;
 /** Number of random hexadecimal groups in an instance id, which identifies a data directory. */
 const INSTANCE_PARTS = 4;
 const INSTANCE_DIGITS = 8;

@@ -15,6 +15,7 @@ import type { RecordedMember } from '../members/directory.js';
 import type { PeerView } from '../members/peer-view.js';
 import { restoredState } from '../state/restore.js';
 import type { BackupAnswer, Booting, Consulted, Membership, RecoveredBackup } from './boot-steps.js';
+import { CALLER_MS } from './boot-steps.js';
 import type { DirectorySeams } from './bootstrap.js';
 
 /** Milliseconds between two questions to the members of the cluster that wrote the backup. */
@@ -70,6 +71,7 @@ export class Restoring {
       trace.event('waiting-to-restore', { reason });
       return undefined;
     }
+    if (members.length === 1 && members[0]?.peerAddress !== '' && (yield* this.#awaitSilence())) return undefined;
     const state = restoredState(platform, answer.state, members, 0);
     const isListed = own.clusterId !== 0;
     return {
@@ -79,6 +81,20 @@ export class Restoring {
       isListed,
       restored: { ...answer, state },
     };
+  }
+
+  /**
+   * Waits while a cluster dials this member, and returns whether one did. A backup that failed before the cluster grew from one member to
+   * three does not name the other two.
+   */
+  *#awaitSilence(): Booting<boolean> {
+    const listen = { kind: 'await-caller', forMs: CALLER_MS } as const;
+    if ((yield listen) === undefined) return false;
+    const reason =
+      'a running cluster dials this peer address, and may have newer data than the backup: restart with join addresses, or stop that cluster';
+    this.#seams.trace.event('waiting-to-restore', { reason });
+    while ((yield listen) !== undefined);
+    return true;
   }
 
   /** Returns a member of the former cluster that responds. The join addresses need not lead to such a member. */

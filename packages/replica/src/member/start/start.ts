@@ -5,7 +5,7 @@ import { sleep } from '../../adapters/system/timeouts.js';
 import { soon } from '../../adapters/system/timers.js';
 import { askPeer, QueryListener, QueryRefused } from '../../adapters/tcp/query.js';
 import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
-import { type Booted, CALLER_MS } from '../../core/boot/boot.js';
+import type { Booted } from '../../core/boot/boot.js';
 import type {
   BackupAnswer,
   BootAnswer,
@@ -15,7 +15,7 @@ import type {
   Consulted,
   Question,
 } from '../../core/boot/boot-steps.js';
-import { StartRefused } from '../../core/boot/boot-steps.js';
+import { CALLER_MS, StartRefused } from '../../core/boot/boot-steps.js';
 import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
 import type { OpenOptions } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';
@@ -67,7 +67,7 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
       // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only the dials of the
       // others show that the cluster exists.
       const findCaller = async (): Promise<Caller | undefined> =>
-        step.isAlone && options.hasFixedPort ? await listener.caller(CALLER_MS) : undefined;
+        step.isAlone && options.hasFixedPort && !listener.isUndialled ? await listener.caller(CALLER_MS) : undefined;
       await until(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
       break;
     }
@@ -125,11 +125,9 @@ class StartListener {
   readonly #transport: Transport;
   #listener: QueryListener | undefined;
   #view: Uint8Array = new Uint8Array(0);
-  #openedMs = 0;
   #called: (caller: Caller) => void = () => {};
-  readonly #caller = new Promise<Caller>((resolve) => {
-    this.#called = resolve;
-  });
+  /** Whether the last wait for a caller has found none. */
+  isUndialled = false;
 
   constructor(addresses: readonly string[], transport: Transport) {
     this.#addresses = addresses;
@@ -142,11 +140,15 @@ class StartListener {
     await this.#listen();
   }
 
-  /** Resolves with a peer that attempts a handshake, or with undefined once the listener has been open for `forMs`. */
+  /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
   async caller(forMs: number): Promise<Caller | undefined> {
+    const called = new Promise<Caller>((resolve) => {
+      this.#called = resolve;
+    });
     await this.#listen();
-    const leftMs = Math.max(0, this.#openedMs + forMs - performance.now());
-    return await Promise.race([this.#caller, sleep(leftMs).then(() => undefined)]);
+    const caller = await Promise.race([called, sleep(forMs).then(() => undefined)]);
+    this.isUndialled = caller === undefined;
+    return caller;
   }
 
   /** Resolves when the ports are free again. */
@@ -166,6 +168,5 @@ class StartListener {
     );
     this.#listener = listener;
     for (const address of this.#addresses) await listener.listen(parseAddress(address));
-    this.#openedMs = performance.now();
   }
 }

@@ -79,7 +79,7 @@ export class BucketCheck {
     const { kind } = this.#chain.state;
     if (kind === 'files-lost' || clock.nowMs() >= this.#dueMs) tasks.start('check', () => this.#check());
     if (kind !== 'restorable') return;
-    if (clock.nowMs() - this.#endsMs >= limits.renewalsMs) tasks.start('check-ends', () => this.#checkEnds());
+    if (clock.nowMs() - this.#endsMs >= limits.slowPeriodMs) tasks.start('check-ends', () => this.#checkEnds());
     if (this.#areAncestorsDue) tasks.start('check-ancestors', () => this.#checkAncestors());
   }
 

@@ -67,7 +67,7 @@ export function longestKeepOf({ limits, replica, keeps }: MemberContext, notes: 
   return Math.max(limits.keepMs, ...replica.peers.map(({ id }) => keeps.get(id) ?? longestKeepMs(notes)));
 }
 
-export interface Leadership {
+export interface OwnLeadership {
   readonly term: number;
   /** An index of this term. Earlier leaders have uploaded only entries before it [U1]. */
   readonly firstIndex: number;
@@ -85,7 +85,7 @@ export interface Leadership {
 export interface LeaderContext extends MemberContext {
   readonly attempts: Attempts;
   readonly tasks: Tasks;
-  readonly leadership: Leadership;
+  readonly leadership: OwnLeadership;
   readonly report: Report;
   /** Asks for a bucket check before its time. */
   checkSoon(): void;

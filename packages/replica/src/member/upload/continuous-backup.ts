@@ -93,7 +93,7 @@ export class ContinuousBackup {
       },
       changed: () => this.#lookSoon(),
     };
-    this.#announcer = new Announcer(seams, limits.renewalsMs);
+    this.#announcer = new Announcer(seams, limits.slowPeriodMs);
     this.#timeline = replica.state.directory.timeline?.id;
     this.#heardMs = seams.clock.nowMs();
     this.#unrestoredUntilMs = options.isUnrestored ? this.#heardMs + UNRESTORED_MS : Number.NEGATIVE_INFINITY;

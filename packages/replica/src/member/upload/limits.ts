@@ -12,8 +12,8 @@ export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'firstCon
   readonly keepMs: number;
   /** Milliseconds between two looks at an idle member. A busy member is looked at four times as often. */
   readonly lookMs: number;
-  /** Milliseconds that entries wait if they hold only renewals of leases and time stamps. */
-  readonly renewalsMs: number;
+  /** Milliseconds between the requests that can wait: uploads of mere renewals and time stamps, notes, checks, and retention after a failure. */
+  readonly slowPeriodMs: number;
   /** Bytes of entries at which a log file is uploaded before its time. */
   readonly fileBytes: number;
   /** Size of a part of a full. */
@@ -35,7 +35,7 @@ export const UPLOAD_LIMITS: UploadLimits = {
   intervalMs: BACKUP_INTERVAL_MS.default,
   keepMs: BACKUP_KEEP_MS.default,
   lookMs: 1_000,
-  renewalsMs: 60_000,
+  slowPeriodMs: 60_000,
   fileBytes: 8 * MiB,
   partBytes: PART_BYTES_MAX,
   fullMs: 24 * HOUR_MS,

@@ -62,7 +62,7 @@ export class LogNotes {
     const { clock, limits, leadership, report } = this.#context;
     if (this.#chain.state.kind !== 'restorable' || report.uploadedIndex <= this.#notedIndex) return false;
     if (leadership.isHurried) return !this.#tried.isLast || report.uploadedIndex > this.#tried.index;
-    return clock.nowMs() - this.#tried.atMs >= limits.renewalsMs;
+    return clock.nowMs() - this.#tried.atMs >= limits.slowPeriodMs;
   }
 
   /**

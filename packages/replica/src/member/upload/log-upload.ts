@@ -41,7 +41,7 @@ export class LogUpload {
   get isDue(): boolean {
     const { replica, backlog, limits, clock } = this.#context;
     if (replica.window.appendedBytes - this.#takenBytes >= limits.fileBytes) return true;
-    const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.renewalsMs;
+    const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.slowPeriodMs;
     // The allowance keeps a look that comes a little early from delaying the file until the next look.
     const allowanceMs = Math.min(limits.lookMs, limits.intervalMs) / 8;
     return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);

@@ -44,7 +44,7 @@ export class Retention {
   poll(): void {
     const { archive, attempts, clock, limits } = this.#context;
     const { id } = this.#timeline;
-    if (attempts.problem === undefined || clock.nowMs() - this.#begunMs < limits.renewalsMs) return;
+    if (attempts.problem === undefined || clock.nowMs() - this.#begunMs < limits.slowPeriodMs) return;
     const list = async (signal: AbortSignal): Promise<Listing> => ({
       notes: await readNotes(archive, id, signal),
       fulls: await listFulls(archive, id, signal),

@@ -13,7 +13,7 @@ import { type Moment, noteUnchosen, type TimelineRecord, type Upload } from '@qu
 import { Attempts, invariant, Tasks } from './attempts.js';
 import { BucketCheck } from './bucket-check.js';
 import { Chain } from './chain.js';
-import type { LeaderContext, Leadership, MemberContext } from './context.js';
+import type { LeaderContext, MemberContext, OwnLeadership } from './context.js';
 import { Destination } from './destination.js';
 import { LogNotes } from './log-notes.js';
 import { type Progress, Report } from './progress.js';
@@ -64,7 +64,7 @@ const NEXT: Record<State['kind'], readonly State['kind'][]> = {
 
 export class Uploader {
   readonly #member: MemberContext;
-  readonly #leadership: Leadership;
+  readonly #leadership: OwnLeadership;
   readonly #report: Report;
   /** Whether the previous leader has reported a restorable backup. */
   readonly #wasOk: boolean;

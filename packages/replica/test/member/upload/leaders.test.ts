@@ -85,7 +85,7 @@ for (const [name, intercept, problem] of [
   ['hangs', () => new Promise<never>(() => {}), 'the bucket has not responded within 2 s'],
 ] as const) {
   test(`a bucket that ${name} delays no write, shows at every member, and is logged once`, async () => {
-    const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, renewalsMs: 3_000 } });
+    const backed = await BackedUpCluster.started({ size: 3, limits: { timeoutMs: 2_000, slowPeriodMs: 3_000 } });
     backed.bucket.intercept = intercept;
     for (let second = 0; second < 8; second += 1) {
       const begunMs = backed.cluster.nowMs;

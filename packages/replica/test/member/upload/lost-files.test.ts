@@ -13,7 +13,7 @@ test('every member knows the date of the last rehearsal', async () => {
 });
 
 test('[U2] an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(2, 1_500);
   backed.bucket.files.clear();
   await backed.write(1);
@@ -29,7 +29,7 @@ test('[U2] an emptied bucket is noticed at the next upload, and by an idle leade
 });
 
 test('a busy leader notices within a minute that all but its last files are gone', async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   const listed = backed.names('');
   await backed.write(3, 1_500);
   for (const name of listed) backed.bucket.files.delete(name);
@@ -39,7 +39,7 @@ test('a busy leader notices within a minute that all but its last files are gone
 });
 
 test('a deletion that goes on after the new full is noticed within a minute too', async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(3, 1_500);
   for (const folder of ['/full/', '/log/']) {
     const spared = folder === '/log/' ? backed.names(folder).at(-1) : undefined;
@@ -127,7 +127,7 @@ for (const [folder, writes] of [
 }
 
 test("a replica of a live bucket restores, although it lacks the last files and has the leader's note", async () => {
-  const backed = await BackedUpCluster.started({ limits: { renewalsMs: 5_000 } });
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
   await backed.write(6, 1_000);
   const noted = backed.names('/end-').join();
   while (backed.names('/end-').join() === noted) await backed.write(1, 500);

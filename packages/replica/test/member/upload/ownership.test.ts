@@ -135,7 +135,7 @@ for (const size of [1, 3])
     const backed = await BackedUpCluster.started({
       size,
       remembers: true,
-      limits: { intervalMs: 100, renewalsMs: 100 },
+      limits: { intervalMs: 100, slowPeriodMs: 100 },
     });
     const { members } = backed.cluster;
     backed.leader.grant(7n, 600);

@@ -32,7 +32,7 @@ test('many bytes do not wait for the interval', async () => {
 });
 
 test('renewals of leases wait longer, and count as no pending write', async () => {
-  const backed = await BackedUpCluster.started({ size: 3, limits: { renewalsMs: 12_000 } });
+  const backed = await BackedUpCluster.started({ size: 3, limits: { slowPeriodMs: 12_000 } });
   backed.leader.grant(7n, 20);
   await backed.uploaded();
   const before = backed.logs.length;

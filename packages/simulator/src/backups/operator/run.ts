@@ -42,7 +42,7 @@ function drawLimits(random: Stream): UploadLimits {
     intervalMs: ROUND_MS,
     lookMs: ROUND_MS,
     keepMs: random.pick([6_000, 12_000]),
-    renewalsMs: 2_000,
+    slowPeriodMs: 2_000,
     fileBytes: 65_536,
     partBytes: random.pick([1_024, 65_536]),
     fullMs: random.pick([3_000, 6_000, 60_000]),
