@@ -70,7 +70,7 @@ function finish(operation: (done: DiskDone) => void): Promise<DiskError | undefi
 
 async function onWindows(run: () => Promise<void>): Promise<void> {
   const platform = Object.getOwnPropertyDescriptor(process, 'platform') as PropertyDescriptor;
-  Object.defineProperty(process, 'platform', { ...platform, value: 'win32' });
+  Object.defineProperty(process, 'platform', { value: 'win32' });
   try {
     await run();
   } finally {
