@@ -40,7 +40,7 @@ export function findTool(name: string): string | undefined {
   // The PATH of an ordinary user may lack the sbin directories.
   const folders = [...(process.env['PATH'] ?? '').split(path.delimiter), '/usr/sbin', '/sbin'];
   return folders
-    .map((folder) => path.join(folder, name))
+    .map((folder) => path.join(folder, process.platform === 'win32' ? `${name}.exe` : name))
     .find((file) => {
       try {
         accessSync(file, constants.X_OK);
