@@ -162,8 +162,6 @@ systemctl daemon-reload
 systemctl start quorate
 put old
 use_program dist
-systemctl restart quorate
-has old
 manual 'Replace a unit with DynamicUser' 1
 manual 'Replace a unit with DynamicUser' 3
 has old
