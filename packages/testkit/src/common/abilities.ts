@@ -12,6 +12,8 @@ const wine = Number(process.env['UNDER_WINE']);
 export const WITHOUT_PROC: Skip = !existsSync('/proc/self/stat') && 'needs /proc';
 export const WITHOUT_SHELL: Skip = system.hasBatchFiles && 'needs a POSIX shell';
 export const WITHOUT_LINKS: Skip = process.platform === 'win32' && 'needs the permission to make symbolic links';
+export const WITHOUT_NAMELESS_FILES: Skip =
+  !system.removesOpenFiles && 'needs files that stay open after their removal';
 export const WITHOUT_SOCKET_FILES: Skip = !system.hasSocketFiles && 'needs sockets and pipes in directories';
 export const WITHOUT_SYNCED_WRITES: Skip = !system.hasSyncedWrites && 'needs durable writes through O_DSYNC';
 export const WITHOUT_TREE_KILL: Skip = wine < 10 && 'needs taskkill /t, which this Wine lacks';

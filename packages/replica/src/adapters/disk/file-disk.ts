@@ -6,6 +6,7 @@
  * saves a thread switch.
  */
 import {
+  access,
   close,
   closeSync,
   constants,
@@ -25,7 +26,7 @@ import { join } from 'node:path';
 import type { Disk, DiskDone } from '../../seams/index.js';
 import { isFileManagerFile, operatingSystem } from '../system/operating-system.js';
 import { systemClock } from '../system/system.js';
-import { next, soon } from '../system/timers.js';
+import { next } from '../system/timers.js';
 import { beginBlockingWrite, endBlockingWrite } from './blocking-writes.js';
 import type { DirectoryLock } from './directory-lock.js';
 import { DiskPace, type Pace } from './disk-pace.js';
@@ -235,9 +236,9 @@ export class FileDisk implements Disk {
 
   #syncWhole(operation: string, path: string, done: DiskDone): void {
     this.#run(operation, [path], done, (finished) => {
-      // Skip the sync on Windows, which cannot open directories. Windows file systems make directory changes durable without a sync.
+      // Windows cannot sync a directory, and journals its changes by itself. A missing directory is still an error.
       if (!operatingSystem().syncsDirectories) {
-        soon(finished, null);
+        patiently((checked) => access(this.#path(path), checked), finished);
         return;
       }
       openPatiently(this.#path(path), 'r', (openError, fd) => {

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, test } from 'node:test';
 import { crc32 } from 'node:zlib';
-import { WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
+import { WITHOUT_NAMELESS_FILES, WITHOUT_SYNCED_WRITES } from '@quorate/testkit/common/abilities';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { diskContract } from '@quorate/testkit/contracts/disk';
 import { DiskPace } from '../../../src/adapters/disk/disk-pace.js';
@@ -64,7 +64,7 @@ function recover(disk: FileDisk): RecoveredWal {
 }
 
 describe('file disk', () => {
-  test('a large removed file frees its space step by step', async () => {
+  test('a large removed file frees its space step by step', { skip: WITHOUT_NAMELESS_FILES }, async () => {
     const root = temporaryFolder();
     try {
       const disk = new FileDisk(root);
@@ -241,7 +241,11 @@ describe('file disk', () => {
       await succeed((done) => wal.append(makeBatch({ entries: entries(501, 501, 1) }), done));
       await succeed((done) => wal.close(done));
       await new Promise<void>((resolve) => disk.close(resolve));
-      assert.equal(recover(new FileDisk(root)).lastIndex, 501);
+      disk = new FileDisk(root);
+      const last = recover(disk);
+      assert.equal(last.lastIndex, 501);
+      await succeed((done) => last.wal.close(done));
+      await new Promise<void>((resolve) => disk.close(resolve));
     } finally {
       rmSync(root, { recursive: true });
     }
