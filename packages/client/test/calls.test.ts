@@ -79,7 +79,8 @@ test('a lease that expires cancels only its own requests, and the connection sta
   t.mock.method(performance, 'now', () => now() + 1_000);
   await Promise.all(others);
   for (const { outcome } of await Promise.all(refused)) assert.equal(outcome, 'rejected');
-  assert.deepEqual(values, ['before', 'after']);
+  // The first put may try a ticket, which this server refuses. That put is then sent again, behind the last.
+  assert.deepEqual(values.toSorted(), ['after', 'before']);
   assert.equal(Buffer.concat(link.kept).toString('latin1').split('PRI * HTTP/2.0').length - 1, 1);
 });
 

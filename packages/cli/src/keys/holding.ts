@@ -5,6 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:os';
+import { onAbort } from '@quorate/api/common/signals';
 import type { Lock } from '@quorate/client';
 import { printable } from '@quorate/server/common/printable';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
@@ -126,8 +127,8 @@ async function whileHeld(
   );
   if (program === undefined) {
     io.out(json === true ? `${JSON.stringify({ key, revision })}\n` : `${printable(key)}\n`);
-    await interrupted;
-    if (!stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
+    await Promise.race([interrupted, new Promise<void>((resolve) => void onAbort(io.outputClosed, resolve))]);
+    if (signal.aborted && !stopping.aborted) throw new CliFailure(EXIT.failed, 'the lock was lost');
     return EXIT.ok;
   }
   // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.

@@ -1,6 +1,6 @@
 /** Tests that this release and 0.7.0 respect each other's lock on a data directory. Each system has its own kind of lock. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
@@ -50,6 +50,14 @@ for (const [system, flags] of Object.entries(SYSTEMS)) {
       assert.equal(await other.ended, 1);
       await holder.kill();
     }
-    await serve(OLD).prints(/\bready\b/);
+    const last = serve(OLD);
+    await last.prints(/\bready\b/);
+    if (process.platform === 'linux' && flags.length === 0) return;
+    // Where the lock is a plain file, its deletion must not let a second process in.
+    await last.kill();
+    await serve(PRESENT).prints(/\bready\b/);
+    const dir = env.SERVICE_RAFT_STORE_DIR;
+    for (const name of readdirSync(dir)) if (name.endsWith('.held')) rmSync(path.join(dir, name));
+    await serve(PRESENT, otherPort).prints(/cannot be used.*in use/);
   });
 }

@@ -18,7 +18,7 @@ export const WITHOUT_SOCKET_FILES: Skip = !system.hasSocketFiles && 'needs socke
 export const WITHOUT_SYNCED_WRITES: Skip = !system.hasSyncedWrites && 'needs durable writes through O_DSYNC';
 export const WITHOUT_TREE_KILL: Skip = wine < 10 && 'needs taskkill /t, which this Wine lacks';
 export const WITHOUT_LITERAL_PERCENT: Skip =
-  wine > 0 && "needs a cmd.exe that expands variables only once, unlike Wine's";
+  wine < 10 && "needs a cmd.exe that expands variables only once, unlike this Wine's";
 
 /** macOS has no loopback address besides 127.0.0.1, and some containers lack ::1. */
 export function withoutAddress(host: string): Promise<Skip> {

@@ -95,6 +95,9 @@ export async function stateOf(folder: string, name: string, own: Claim): Promise
   const claim = readClaim(folder, name, own);
   if (isHeld) return { state: 'alive', claim };
   if (isWithdrawn(folder, name)) return { state: 'dead', claim };
+  // Somebody may have deleted the `.held` file of a running process. A missing socket is usual, because archives leave sockets out.
+  const isDeleted = operatingSystem().kernelLock !== 'socket' && !existsSync(join(folder, `${name}${HELD_SUFFIX}`));
+  if (claim.isHeld === true && isDeleted) return { state: 'unknown', claim };
   return { state: claim.isHeld === undefined ? stateByProcess(claim, own) : stateByLock(claim, own), claim };
 }
 
