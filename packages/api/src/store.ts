@@ -82,7 +82,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
    * together when it returns. If another write has changed what it read, `work` runs again, so it must have no other effects. If it throws,
    * nothing is written.
    *
-   * `deadlineMs` covers all runs. A repeated call with the same `once` id does not run `work`, and returns the first result from its JSON.
+   * `deadlineMs` covers all runs. After a call with `once` has written, a repetition does not run `work`, and returns the first result from its JSON.
    */
   async transact<Result>(work: (tx: Tx) => Result | PromiseLike<Result>, options?: CommitOptions): Promise<Result> {
     return await transact(this, work, options);

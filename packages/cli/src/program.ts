@@ -333,7 +333,7 @@ const members = () => import('./cluster/members.js');
 
 function addCluster(program: Command, io: CliIo): void {
   const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.')
-    .option('--strict', 'exit with 1 if there is any problem, such as a failing backup')
+    .option('--strict', 'exit with 1 if there is any problem, such as a failing backup; advice on settings is none')
     .action(async (options: ClientOptions & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
       const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';

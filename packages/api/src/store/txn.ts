@@ -74,7 +74,11 @@ export function checkedCondition(condition: Condition): Condition {
 
 export function checkedOperation(operation: Operation): Operation {
   if (!OPERATIONS.some((name) => operation?.[name] !== undefined)) {
-    throw checks.wrong('an operation', operation, 'one made with `op`');
+    throw checks.wrong(
+      'an operation',
+      operation,
+      operation instanceof Promise ? 'its result: await it' : 'one made with `op`',
+    );
   }
   return operation;
 }

@@ -9,8 +9,8 @@ import {
   type Selecting,
   type SelectionOptions,
 } from '../../arguments/selection.js';
-import type { Bytes } from '../../arguments/values.js';
-import { invalid } from '../../common/errors.js';
+import { type Bytes, textOf } from '../../arguments/values.js';
+import { invalid, messageOf } from '../../common/errors.js';
 import { idOf } from '../../common/octets.js';
 import type { KeyValue, Operation } from '../../store/backend.js';
 import { RANGE, type RangeOptions } from '../../store/kv-options.js';
@@ -127,7 +127,9 @@ export class Tx {
     if (!(encoding instanceof Promise)) return checks.bytes('value', encoding);
     const id = idOf(typed.key);
     const [wasRead, found] = [this.#typedReads.has(id), this.#typedReads.get(id)];
-    const encoded = await encoding;
+    const encoded = await encoding.catch((cause: unknown) => {
+      throw invalid(`the value for ${textOf(typed.key)} does not fit: ${messageOf(cause)}`, cause);
+    });
     // The function may be replacing a stored value that does not fit the schema.
     const old = wasRead ? await typed.decode(found).catch(() => undefined) : undefined;
     if (old !== undefined) await typed.checkUpdate?.(old, encoded);

@@ -24,7 +24,8 @@ export interface Situation {
 
 export function isCheckDue(last: CheckRecord | undefined, situation: Situation): boolean {
   const { intervalMs, dateMs, runningMs, clusterVersion } = situation;
-  const wasReplaced = last?.result === 'different' && last.members.some(({ id }) => !situation.isMember(id));
+  const wasReplaced =
+    last !== undefined && last.result !== 'equal' && last.members.some(({ id }) => !situation.isMember(id));
   if (wasReplaced && situation.isComplete()) return true;
   if (intervalMs === 0) return false;
   // Release 0.6.0 has recorded no origins, so its members are one witness until a check is equal.

@@ -127,7 +127,8 @@ function strangerOf(self: MemberId, state: Applied, raft: Consensus, met: Iterab
       'data-folder',
       'rejected',
       `member ${memberIdText(id)} belongs to this cluster and is unknown to member ${memberIdText(self)}, which is alone in it: its data directory was lost after ` +
-        'others had been added. Remove it there and add it again',
+        `others had been added, and they lack its writes since then. Move this data directory aside, remove member ${memberIdText(self)} at ` +
+        'another member, and add it again (docs/operating/replacing-etcd.md)',
     );
   }
   return undefined;
