@@ -134,7 +134,7 @@ async function whileHeld(
   // This environment variable identifies the command's processes. Its name is random, so that a nested `quorate lock` cannot overwrite it.
   const marker = `_QUORATE_COMMAND_${randomBytes(12).toString('hex')}`;
   const env = { ...io.env, [marker]: '1', QUORATE_LOCK_KEY: key, QUORATE_LOCK_REVISION: String(revision) };
-  const child = startCommand(program, words, env);
+  const child = started(program, words, env);
   const exited = new Promise<readonly [number | null, NodeJS.Signals | null]>((resolve, reject) => {
     child.once('error', (error) => reject(new CliFailure(EXIT.usage, `${printable(program)}: ${error.message}`)));
     child.once('exit', (exitCode, exitSignal) => resolve([exitCode, exitSignal]));
@@ -163,4 +163,15 @@ async function whileHeld(
   if (mayStillRun) io.err(`quorate: warning: ${NOT_ENDED}\n`);
   // Follow the shell convention for a process killed by a signal: 128 + the signal number.
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
+}
+
+/** Node.js throws some errors of a start instead of emitting them, such as the one for a script that Windows cannot run by itself. */
+function started(...given: Parameters<typeof startCommand>): ReturnType<typeof startCommand> {
+  try {
+    return startCommand(...given);
+  } catch (cause) {
+    if (cause instanceof CliFailure) throw cause;
+    const advice = 'if it is a script, name its interpreter first';
+    throw new CliFailure(EXIT.usage, `${printable(given[0])}: ${(cause as Error).message}; ${advice}`, { cause });
+  }
 }
