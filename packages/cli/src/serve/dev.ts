@@ -84,7 +84,7 @@ In a file such as try.mjs, after npm install of this package:
   import { connect } from 'quorate/client';
   const store = await connect('${address}');
   await store.kv.put('greeting', 'hello');
-  console.log(String((await store.kv.get('greeting')).value));
+  console.log(String((await store.kv.get('greeting'))?.value));
   await store.close();
 `;
 }
