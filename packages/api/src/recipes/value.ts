@@ -47,7 +47,7 @@ export interface FollowSettings {
 const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
-/** What a transaction needs of a typed value. */
+/** The parts of a typed value that a transaction needs. */
 export interface ValueParts {
   readonly key: Uint8Array;
   encode(value: unknown): Bytes | Promise<Bytes>;

@@ -23,7 +23,7 @@ type Step =
 interface Call {
   readonly steps: readonly Step[];
   readonly isReadOnly: boolean;
-  /** What each run of the function has read. */
+  /** The reads of each run of the function. */
   readonly runs: string[];
   /** The runs whose results the caller has got. There are several if it has repeated the call with `once`. */
   readonly returned: number[];

@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { open } from '@quorate/replica';
 import { ExampleCluster, MAY_MOUNT, NAMES, Page, WITH_SHELL } from './example-cluster.js';
 
-/** What every member must have after each step. */
+/** The state that every member must have after each step. */
 const expected = { members: 1, keys: new Map<string, string>(), users: [] as string[] };
 
 /** Returns the revision of the write. */

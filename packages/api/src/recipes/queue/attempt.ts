@@ -31,7 +31,7 @@ export interface Workplace<Type> {
 type Interruption = 'none' | 'stop' | 'loss';
 
 /**
- * What becomes of an attempt that has not succeeded. An `excused` attempt does not count. With `excused-unless-only`, it counts for a job
+ * The end of an attempt that has not succeeded. An `excused` attempt does not count. With `excused-unless-only`, it counts for a job
  * with one attempt, which applications choose for work that must not be repeated.
  */
 type End = 'failed' | 'excused' | 'excused-unless-only';
