@@ -368,3 +368,102 @@ for (const kind of STORES) {
     assert.deepEqual([await schedule.status(), await other.schedules({ prefix: 'app/' })], [undefined, []]);
   });
 }
+
+/** Returns a deployment whose only process ended at second 58, two seconds before the first run. */
+async function deserted(end: 'close' | 'crash' = 'close'): Promise<Deployment> {
+  const all = new Deployment();
+  const first = all.start(0);
+  await all.until(58);
+  await first[end]();
+  await all.until(62);
+  return all;
+}
+
+/** Returns `planned second/attempt` of the recorded runs, oldest first. */
+async function recorded({ schedule }: Deployment): Promise<string[]> {
+  const { runs } = (await schedule.status()) ?? assert.fail();
+  return runs.map(({ plannedAt, attempt }) => `${(plannedAt - START) / 1_000}/${attempt}`).toReversed();
+}
+
+for (const end of ['close', 'crash'] as const) {
+  test(`a run that is missed after ${end}() is recorded and reported once, also through further restarts`, async () => {
+    const all = await deserted(end);
+    const brief = [all.start(0), all.start(0)];
+    await all.until(64);
+    for (const process of brief) await process[end]();
+    for (const _ of [1, 2]) all.start(0);
+    await all.until(125);
+    assert.deepEqual([all.started, await recorded(all)], [['120/1'], ['60/0', '120/1']]);
+    assert.deepEqual(all.errors, [
+      'Error: no process was up when the run was due; s has missed its run of 2030-01-01T00:01:00.000Z',
+    ]);
+  });
+
+  test(`catchUp makes one late run for all that were missed after ${end}()`, async () => {
+    const all = await deserted(end);
+    await all.until(end === 'crash' ? 62 : 200);
+    for (const _ of [1, 2]) all.start(1_000, { catchUp: true });
+    await all.store.clock.advance(5_000);
+    all.start(0, { catchUp: true });
+    await all.store.clock.advance(5_000);
+    assert.deepEqual([all.started, await recorded(all), all.errors], [['60/1'], ['60/1'], []]);
+  });
+}
+
+test('a run is not missed if a process with a slower clock is about to start it', async (t) => {
+  const all = new Deployment();
+  const slow = all.store.another();
+  await all.until(30);
+  t.mock.method(slow.clock, 'dateMs', () => all.store.clock.dateMs() - 20_000);
+  all.start(0, {}, slow);
+  await all.until(62);
+  all.start(0);
+  await all.until(150);
+  assert.deepEqual([await recorded(all), all.errors], [['60/1', '120/1'], []]);
+});
+
+test('times in a pause, and times from before a new pattern, are not missed', async () => {
+  const paused = new Deployment();
+  const first = paused.start(0);
+  await paused.until(1);
+  await paused.schedule.pause();
+  await paused.until(70);
+  await first.close();
+  await paused.schedule.resume();
+  assert.equal((await paused.schedule.status())?.missedAt, undefined);
+  const changed = new Deployment();
+  void changed.store.schedule('s', '0 3 * * *', () => {});
+  await changed.until(70);
+  for (const all of [paused, changed]) {
+    all.start(0, { catchUp: true });
+    await all.until(80);
+    all.start(0);
+    await all.until(125);
+    assert.deepEqual([await recorded(all), all.errors], [['120/1'], []]);
+  }
+});
+
+test('a schedule goes on after its clock is set back, between runs or during one', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  for (const second of [30, 62, 90]) {
+    const all = new Deployment();
+    const wrong = all.store.another();
+    const { mock } = t.mock.method(wrong.clock, 'dateMs', () => all.store.clock.dateMs() + 86_400_000);
+    all.start(5_000, {}, wrong);
+    await all.until(second);
+    mock.restore();
+    await all.until(190);
+    assert.deepEqual([all.started, all.errors], [[second < 60 ? '60/1' : '86460/1', '120/1', '180/1'], []]);
+  }
+});
+
+test('a clock that is set back does not repeat a recorded run', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const store = testStore();
+  const work = t.mock.fn(() => pause(store.clock, 2 * MINUTE_MS));
+  void store.schedule('s', '5 0 * * *', work);
+  await store.clock.advance(8 * MINUTE_MS);
+  t.mock.method(store.clock, 'dateMs', () => START + store.clock.nowMs() - 6 * MINUTE_MS);
+  await store.clock.advance(10 * MINUTE_MS);
+  assert.equal(work.mock.callCount(), 1);
+});

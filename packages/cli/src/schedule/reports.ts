@@ -31,7 +31,7 @@ export async function show(io: CliIo, name: string, options: ClientOptions): Pro
     ...(triggeredAt === undefined ? [] : [runRow({ plannedAt: triggeredAt, triggered: true }, 'waiting')]),
     ...(running === undefined ? [] : [runRow(running, 'running')]),
     ...(interrupted === undefined ? [] : [runRow(interrupted, 'interrupted')]),
-    ...status.runs.map((run) => runRow(run, run.error === undefined ? 'done' : `failed: ${run.error}`)),
+    ...status.runs.map((run) => runRow(run, run.error === undefined ? 'done' : `${resultOf(run)}: ${run.error}`)),
   ];
   const tables = [
     [HEAD, summaryRow(status)],
@@ -57,18 +57,31 @@ function stateOf({ running, interrupted, paused, pattern, processes, problem }: 
   return processes.length === 0 ? 'no processes' : 'active';
 }
 
+function resultOf({ attempt, error }: EndedRun): string {
+  if (attempt === 0) return 'missed';
+  return error === undefined ? 'done' : 'failed';
+}
+
 function summaryRow(status: ScheduleStatus): readonly string[] {
   const { name, pattern = '-', timeZone = '-', nextAt, runs, processes } = status;
   const [last] = runs;
-  const result = last === undefined ? '-' : last.error === undefined ? 'done' : 'failed';
-  const times = [timeOf(last?.startedAt), result, timeOf(nextAt)];
+  const result = last === undefined ? '-' : resultOf(last);
+  const times = [timeOf(result === 'missed' ? last?.plannedAt : last?.startedAt), result, timeOf(nextAt)];
   return [name, stateOf(status), pattern, timeZone, ...times, String(processes.length)];
 }
 
 function runRow(run: Partial<EndedRun>, result: string): readonly string[] {
   const { plannedAt, startedAt, triggered, attempt = '-', process = '-', durationMs } = run;
   const by = triggered === true ? 'trigger' : 'pattern';
-  return [timeOf(plannedAt), timeOf(startedAt), by, String(attempt), process, elapsedOf(durationMs), result];
+  return [
+    timeOf(plannedAt),
+    timeOf(attempt === 0 ? undefined : startedAt),
+    by,
+    String(attempt),
+    process,
+    elapsedOf(durationMs),
+    result,
+  ];
 }
 
 function elapsedOf(durationMs: number | undefined): string {

@@ -11,11 +11,13 @@ export interface ScheduleOptions {
   readonly ttlMs?: number;
   /** Number of times that a run may lose its process or its lock before the run counts as failed. Default: 10. */
   readonly attempts?: number;
+  /** Whether a run that fell due while no process was up starts late. One run stands for all that were missed. Default: false. */
+  readonly catchUp?: boolean;
   /** Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits. Default: no limit. */
   readonly deadlineMs?: number;
   /** Ends the schedule in this process when aborted. */
   readonly signal?: AbortSignal;
-  /** Called when a run throws, or has used up its `attempts`. The schedule continues. Default: emits a process warning. */
+  /** Called when a run throws, has used up its `attempts`, or was missed. The schedule continues. Default: emits a process warning. */
   readonly onError?: (error: unknown) => void;
 }
 
@@ -23,6 +25,7 @@ export const SCHEDULE: Table<ScheduleOptions> = {
   timeZone: checks.text,
   ttlMs: checks.storedTime(1),
   attempts: checks.integer(1),
+  catchUp: checks.flag,
   ...CALL,
   onError: checks.callback(),
 };

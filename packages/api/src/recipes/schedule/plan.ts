@@ -1,9 +1,10 @@
 /** Decides which time of the pattern a process waits for, and skips the times that need no run. */
 import type { Cron } from 'croner';
-import type { ScheduleState } from './state.js';
+import type { Clock } from '../../common/clock.js';
+import { isMissed, type ScheduleState } from './state.js';
 
 /** Maximum tolerated clock skew between processes, in milliseconds. */
-const CLOCKS_DIFFER_MS = 60_000;
+export const CLOCKS_DIFFER_MS = 60_000;
 
 /** Whether `last` is too far in the future to count. Otherwise one process with a wrong clock could make all processes skip their runs. */
 export function isLastWrong({ lastMs }: ScheduleState, nowMs: number): boolean {
@@ -19,8 +20,16 @@ export class Plan {
   #startedAt: number | undefined;
   /** Revision of the key `last` at the first read after `nextMs`; undefined until that read. */
   #lastWhenDue: number | undefined;
+  readonly #clock: Clock;
+  /** Largest lead of the wall clock over the monotonic clock since the plan was made, in milliseconds. */
+  #leadMs: number;
+  /** Monotonic time of the last call of followClock(). */
+  #checkedMs: number;
 
-  constructor(name: string, times: Cron, startedAt: number) {
+  constructor(name: string, times: Cron, clock: Clock, startedAt: number) {
+    this.#clock = clock;
+    this.#checkedMs = clock.nowMs();
+    this.#leadMs = startedAt - this.#checkedMs;
     this.#name = name;
     this.#times = times;
     this.#startedAt = startedAt;
@@ -30,6 +39,20 @@ export class Plan {
   /** Whether the run at `nextMs` is due, and neither done nor skipped. */
   get isDue(): boolean {
     return this.#lastWhenDue !== undefined;
+  }
+
+  /** Plans again if the wall clock has been set back, and returns whether it has. A step within CLOCKS_DIFFER_MS is waited out. */
+  followClock(): boolean {
+    const previousMs = this.#checkedMs;
+    this.#checkedMs = this.#clock.nowMs();
+    const leadMs = this.#clock.dateMs() - this.#checkedMs;
+    const isSetBack = leadMs < this.#leadMs - CLOCKS_DIFFER_MS;
+    if (isSetBack || leadMs > this.#leadMs) this.#leadMs = leadMs;
+    if (!isSetBack) return false;
+    // The step may have come just after the previous check, and a run may have fallen due since.
+    this.nextMs = Math.min(this.nextMs, this.#after(previousMs + leadMs));
+    this.#lastWhenDue = undefined;
+    return true;
   }
 
   /** Takes in a state that was requested at `askedMs` and arrived at `nowMs`. */
@@ -42,8 +65,10 @@ export class Plan {
       if (isWrong && !this.isDue) this.#warn(state.lastMs);
       this.#lastWhenDue ??= lastRevision;
       const isCovered = !isWrong && state.lastMs >= this.nextMs;
+      // A clock that was set back reaches the time of a finished run again.
+      const isDone = state.runs.some((run) => run.plannedAt === this.nextMs && !run.triggered && !isMissed(run));
       // A write to `last` after the planned time ends a run that was in progress then, whatever time its process wrote.
-      if (!isCovered && !state.paused && lastRevision === this.#lastWhenDue) return;
+      if (!isCovered && !isDone && !state.paused && lastRevision === this.#lastWhenDue) return;
       this.nextMs = this.#after(Math.max(this.nextMs, isCovered && state.isLastAnEnd ? state.lastMs : askedMs));
       this.#lastWhenDue = undefined;
     }

@@ -1,4 +1,4 @@
-/** The keys that show a schedule and its processes to people. No run depends on them. */
+/** The keys that show a schedule and its processes to people. Only the search for missed runs depends on them. */
 import { StoreError } from '../../common/errors.js';
 import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
@@ -18,13 +18,14 @@ export async function show(
   store: BasicStore,
   keys: ScheduleKeys,
   settings: ScheduleProcess,
+  since: number,
   signal: AbortSignal,
 ): Promise<void> {
   const value = JSON.stringify(settings);
   const during = async (lease: Lease, held: AbortSignal): Promise<void> => {
     const puts = [
       op.put(`${keys.processes}${lease.id.toString(16)}`, value, { lease: lease.id }),
-      op.put(keys.settings, value),
+      op.put(keys.settings, JSON.stringify({ ...settings, since })),
     ];
     await persist(store, held, () => commit(store, [], puts, [], { signal: held }), isPassingSomeDay);
     await new Promise<void>((resolve) => void onAbort(held, resolve));

@@ -13,12 +13,14 @@ import { messageWithCauses } from '../messages.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { isPassingSomeDay, persist } from '../retry.js';
+import type { Miss } from './misses.js';
 import type { Run } from './options.js';
 import { isLastWrong } from './plan.js';
 import { withLease } from './presence.js';
 import { type BegunRun, type EndedRun, RUNS_MAX, type ScheduleKeys, type ScheduleState, startedOf } from './state.js';
 
 const CRASHED = 'the process ended before the run did';
+const MISSED = 'no process was up when the run was due';
 
 export interface Participant {
   readonly store: BasicStore;
@@ -28,6 +30,7 @@ export interface Participant {
   readonly onError: (error: unknown) => void;
   readonly ttlMs: number;
   readonly attempts: number;
+  readonly catchUp: boolean;
   /** Aborted when no run may start any more. */
   readonly stopping: AbortSignal;
   /** Aborted when a running function must end too. */
@@ -46,6 +49,10 @@ interface Claim {
   readonly state: ScheduleState;
   /** The run's signal. */
   readonly ends: Linked;
+}
+
+function runsWith(newest: EndedRun, { runs }: ScheduleState): string {
+  return JSON.stringify([newest, ...runs].slice(0, RUNS_MAX));
 }
 
 export class Runner {
@@ -79,6 +86,15 @@ export class Runner {
         claim.ends.end();
       }
     });
+  }
+
+  /** Records and reports a missed run. `last` stays, so a process that was only cut off from the store still starts the run. */
+  async miss(state: ScheduleState, { plannedAt, untilMs }: Miss): Promise<void> {
+    const { store, name, keys, onError, stopping: signal } = this.#participant;
+    const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
+    const runs = runsWith({ ...run, error: MISSED }, state);
+    if (await this.#commitRuns(state.unchanged, [op.put(keys.runs, runs)], runs, signal))
+      onError(new Error(`${MISSED}; ${name} has missed its run of ${new Date(plannedAt).toISOString()}`));
   }
 
   /** Takes the lock and marks the run as begun, in one transaction. */
@@ -173,30 +189,39 @@ export class Runner {
    * again.
    */
   async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>, isComplete: boolean): Promise<boolean> {
-    const { store, keys, interrupted } = this.#participant;
+    const { keys, interrupted } = this.#participant;
     const { key, revision, begun, state } = claim;
-    const runs = JSON.stringify([{ ...startedOf(begun), ...result }, ...state.runs].slice(0, RUNS_MAX));
+    const runs = runsWith({ ...startedOf(begun), ...result }, state);
     const writes = [...this.#ending(state, begun, runs), op.delete(key)];
-    const record = async (conditions: readonly Condition[], signal: AbortSignal): Promise<boolean> => {
-      // The failure branch finds the record of an earlier try whose response was lost.
-      const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
-      const done = await persist(store, signal, write, isPassingSomeDay);
-      const stored = firstOf(done?.results[0]);
-      return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
-    };
-    if (await record([when.createRevision(key, '=', revision)], claim.lease.signal)) return true;
+    if (await this.#commitRuns([when.createRevision(key, '=', revision)], writes, runs, claim.lease.signal))
+      return true;
     const isStillBegun = [
       when.exists(keys.begun),
       when.createRevision(keys.begun, '<', revision + 1),
       when.version(keys.last, '=', begun.lastVersion),
     ];
-    return isComplete && (await record(isStillBegun, interrupted));
+    return isComplete && (await this.#commitRuns(isStillBegun, writes, runs, interrupted));
+  }
+
+  /** Commits writes that store `runs`, and returns whether they were applied. */
+  async #commitRuns(
+    conditions: readonly Condition[],
+    writes: readonly Operation[],
+    runs: string,
+    signal: AbortSignal,
+  ): Promise<boolean> {
+    const { store, keys } = this.#participant;
+    // The failure branch finds the record of an earlier try whose response was lost.
+    const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
+    const done = await persist(store, signal, write, isPassingSomeDay);
+    const stored = firstOf(done?.results[0]);
+    return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
   }
 
   /** Records a run as failed. Without a limit, a run that kills its process would do so after every restart. */
   async #giveUp(state: ScheduleState, begun: BegunRun): Promise<void> {
     const { store, name, onError, stopping: signal } = this.#participant;
-    const runs = JSON.stringify([{ ...startedOf(begun), error: CRASHED }, ...state.runs].slice(0, RUNS_MAX));
+    const runs = runsWith({ ...startedOf(begun), error: CRASHED }, state);
     const writes = this.#ending(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await persist(store, signal, record, isPassingSomeDay))?.succeeded !== true) return;

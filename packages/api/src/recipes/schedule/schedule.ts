@@ -20,6 +20,7 @@ import {
   type ScheduleKeys,
   type ScheduleProcess,
   type StartedRun,
+  settledMsOf,
   startedOf,
   stateOf,
 } from './state.js';
@@ -48,7 +49,7 @@ export interface ScheduleStatus {
   readonly running?: Pick<StartedRun, 'process'> & Partial<StartedRun>;
   /** A run that has lost its process, and waits to be repeated. */
   readonly interrupted?: StartedRun;
-  /** The last ten runs that have ended, newest first. */
+  /** The last ten runs that have ended or were missed, newest first. */
   readonly runs: readonly EndedRun[];
   /** The processes that take part, oldest first. A process that has died stays for up to a minute. */
   readonly processes: readonly ScheduleProcess[];
@@ -87,7 +88,7 @@ export class Schedule {
     const begun = state.begun && startedOf(state.begun);
     const nowMs = this.#store.clock.dateMs();
     const isDeserted = processes.length === 0 && holder === undefined;
-    const sinceMs = Math.max(state.lastMs || 0, begun?.plannedAt ?? 0, settings?.startedAt ?? 0);
+    const sinceMs = Math.max(settledMsOf(state), state.sinceMs ?? 0);
     const dates = isDeserted ? [nowMs, sinceMs] : [nowMs];
     const times = settings === undefined || paused ? [] : await timesAfter(settings, dates);
     const [nextAt, dueAt] = typeof times === 'string' ? [] : times;
@@ -128,8 +129,10 @@ export class Schedule {
   /** Lets a paused schedule go on with its next planned time. */
   async resume(options?: CallOptions): Promise<void> {
     const call = checks.optionsOf('resume', options, CALL);
-    await withFallback(BasicStore.backendOf(this.#store), call, (bounds) =>
-      this.#store.kv.delete(this.#keys.paused, bounds),
+    const [store, { paused, resumed }] = [this.#store, this.#keys];
+    const writes = [op.delete(paused), op.put(resumed, String(store.clock.dateMs()))];
+    await withFallback(BasicStore.backendOf(store), call, (bounds) =>
+      commit(store, [when.exists(paused)], writes, [], bounds),
     );
   }
 

@@ -14,6 +14,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { deadlineOf } from '../deadline.js';
 import { follow } from '../follow.js';
 import { persist, tell, warn } from '../retry.js';
+import { type Miss, Misses } from './misses.js';
 import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
 import { Plan } from './plan.js';
 import { show } from './presence.js';
@@ -37,6 +38,7 @@ export async function schedule(
     deadlineMs,
     ttlMs = 10_000,
     attempts = 10,
+    catchUp = false,
     onError: hook = (error: unknown) => warn(`the schedule ${name}`, error),
   } = checks.optionsOf('schedule', options, SCHEDULE);
   // Import lazily: few programs need the cron library.
@@ -50,18 +52,27 @@ export async function schedule(
   const stopping = linked(interrupted.signal, store.draining);
   const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
   const onError = (error: unknown): void => void tell(`onError of the schedule ${name}`, () => hook(error));
-  const scheduler = new Scheduler({ store, name, keys, work, onError, ttlMs, attempts, ...signals }, times, startedAt);
+  const scheduler = new Scheduler(
+    { store, name, keys, work, onError, ttlMs, attempts, catchUp, ...signals },
+    times,
+    startedAt,
+  );
   const settings = { process: store.processName, startedAt, pattern, timeZone, ttlMs, attempts };
   const errors: unknown[] = [];
   const failed = (error: unknown): void => {
     if (!stopping.signal.aborted || !(error instanceof StoreError)) errors.push(error);
     interrupted.abort(error);
   };
-  await Promise.all([
-    scheduler.run().then(() => interrupted.abort(), failed),
-    scheduler.watch().catch(failed),
-    show(store, keys, settings, interrupted.signal).catch(failed),
-  ]);
+  const read = (): Promise<ScheduleState> => stateOf(store, keys, { signal: stopping.signal }, true);
+  const found = await persist(store, stopping.signal, read).catch(failed);
+  if (found !== undefined) {
+    const misses = new Misses(times, settings, found);
+    await Promise.all([
+      scheduler.run(misses).then(() => interrupted.abort(), failed),
+      scheduler.watch().catch(failed),
+      show(store, keys, settings, misses.sinceMs, interrupted.signal).catch(failed),
+    ]);
+  }
   stopping.end();
   interrupted.end();
   if (errors.length > 0) throw errors[0];
@@ -89,7 +100,7 @@ class Scheduler {
 
   constructor(participant: Participant, times: Cron, startedAt: number) {
     this.#participant = participant;
-    this.#plan = new Plan(participant.name, times, startedAt);
+    this.#plan = new Plan(participant.name, times, participant.store.clock, startedAt);
     this.#runner = new Runner(participant);
   }
 
@@ -102,8 +113,8 @@ class Scheduler {
   }
 
   /** Resolves when the process stops, or the pattern has no further time. */
-  async run(): Promise<void> {
-    const { store, keys, stopping: signal } = this.#participant;
+  async run(misses: Misses): Promise<void> {
+    const { store, keys, catchUp, stopping: signal } = this.#participant;
     const forget = onAbort(signal, () => this.#changed.abort(null));
     try {
       while (!signal.aborted) {
@@ -111,10 +122,18 @@ class Scheduler {
         const askedMs = store.clock.dateMs();
         const state = await persist(store, signal, () => stateOf(store, keys, { signal }));
         if (state === undefined) return;
+        if (this.#plan.followClock()) continue;
         const wanted = this.#wanted(state, askedMs);
+        const miss = this.#unplanned(misses.firstIn(state, askedMs));
+        // The next run would hide the miss, so the miss comes first even if it is not certain yet.
+        if (miss !== undefined && (catchUp || wanted !== undefined || miss.certainAt <= askedMs)) {
+          if (catchUp) await this.#runner.run(state, { plannedAt: miss.plannedAt, triggered: false });
+          else await this.#runner.miss(state, miss);
+          continue;
+        }
         if (wanted === undefined && this.#plan.nextMs === Infinity) return;
         if (wanted !== undefined && state.holder === undefined) await this.#runner.run(state, wanted);
-        else await this.#sleep(this.#plan.isDue ? Infinity : this.#plan.nextMs);
+        else await this.#sleep(this.#plan.isDue ? Infinity : Math.min(this.#plan.nextMs, miss?.certainAt ?? Infinity));
       }
     } finally {
       forget();
@@ -129,11 +148,16 @@ class Scheduler {
     return state.triggeredAt === undefined ? undefined : { plannedAt: state.triggeredAt, triggered: true };
   }
 
-  /** Waits until the wall clock shows `untilMs`, or a key changes. */
+  /** The plan itself can hold a time from before the process started: after the clock was set back, or beside release 0.3.0. */
+  #unplanned(miss: Miss | undefined): Miss | undefined {
+    return miss !== undefined && miss.plannedAt < this.#plan.nextMs ? miss : undefined;
+  }
+
+  /** Waits until the wall clock shows `untilMs` or is set back, or a key changes. */
   async #sleep(untilMs: number): Promise<void> {
     const { clock } = this.#participant.store;
     const { signal } = this.#changed;
-    while (!signal.aborted && clock.dateMs() < untilMs) {
+    while (!signal.aborted && clock.dateMs() < untilMs && !this.#plan.followClock()) {
       await pause(clock, Math.min(untilMs - clock.dateMs(), WAIT_MS_MAX), signal);
       // Reading once a minute finds a free lock even if the watch is stuck at a member that has lost its cluster.
       if (untilMs === Infinity) return;

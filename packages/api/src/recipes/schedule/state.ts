@@ -8,10 +8,11 @@
  * to `last`, and ignore the keys below.
  *
  *     .schedule/begun               the run that has begun and not ended (BegunRun); outlives its process
- *     .schedule/runs                the last runs that have ended, newest first; written together with `last`
+ *     .schedule/runs                the last runs that have ended, newest first; written together with `last`, except for a miss
  *     .schedule/trigger             the time at which somebody asked for a run
  *     .schedule/paused              planned runs are skipped
- *     .schedule/settings            the settings of the process that joined last
+ *     .schedule/resumed             the time at which the last pause ended
+ *     .schedule/settings            the settings of the process that joined last, and `since` when the pattern has been the same
  *     .schedule/processes/<lease>   the settings of a process that takes part; ends with the process
  */
 import type { CallOptions } from '../../arguments/call-options.js';
@@ -32,13 +33,13 @@ export interface StartedRun {
   readonly startedAt: number;
   /** Host name and process id. */
   readonly process: string;
-  /** 1, or more if the run was repeated after an interruption. */
+  /** 1, or more if the run was repeated after an interruption. 0 for a run that was missed. */
   readonly attempt: number;
   /** Whether trigger() asked for the run. */
   readonly triggered: boolean;
 }
 
-/** A run that has ended. */
+/** A run that has ended. A missed run has `attempt` 0, an error, and the name and start of the process that found it. */
 export interface EndedRun extends StartedRun {
   /** Duration of the last attempt; absent if its process died. */
   readonly durationMs?: number;
@@ -73,7 +74,7 @@ export function keysOf(
   name: string,
 ): Readonly<
   Record<
-    'prefix' | 'last' | 'lock' | 'own' | 'begun' | 'runs' | 'trigger' | 'paused' | 'settings' | 'processes',
+    'prefix' | 'last' | 'lock' | 'own' | 'begun' | 'runs' | 'trigger' | 'paused' | 'resumed' | 'settings' | 'processes',
     string
   >
 > {
@@ -88,6 +89,7 @@ export function keysOf(
     runs: `${own}runs`,
     trigger: `${own}trigger`,
     paused: `${own}paused`,
+    resumed: `${own}resumed`,
     settings: `${own}settings`,
     processes: `${own}processes/`,
   };
@@ -139,7 +141,10 @@ export interface ScheduleState {
   readonly runs: readonly EndedRun[];
   readonly triggeredAt: number | undefined;
   readonly paused: boolean;
+  readonly resumedAt: number | undefined;
   readonly settings: ScheduleProcess | undefined;
+  /** Time since which the schedule has had the pattern of `settings`. Release 0.7.0 records only the start of its process. */
+  readonly sinceMs: number | undefined;
   /** Oldest first. Empty unless `withProcesses` was asked for. */
   readonly processes: readonly ScheduleProcess[];
   /** The keys whose values were not understood. */
@@ -154,14 +159,16 @@ export async function stateOf(
   withProcesses: boolean = false,
 ): Promise<ScheduleState> {
   const line = { from: `${keys.lock}/0`, to: `${keys.lock}/g` };
-  const singles = [keys.last, keys.begun, keys.runs, keys.trigger, keys.settings].map((key) => op.get(key));
+  const singles = [keys.last, keys.begun, keys.runs, keys.trigger, keys.resumed, keys.settings].map((key) =>
+    op.get(key),
+  );
   const listed = withProcesses ? [op.range({ prefix: keys.processes, limit: PROCESSES_MAX })] : [];
   const { results, revision } = await store
     .txn()
     .do(op.range(line), op.range({ key: keys.paused, keysOnly: true }), ...singles, ...listed)
     .commit(call);
   const found = results.map((result) => (result.kind === 'range' ? result.keyValues : []));
-  const [paused, last, begunKey, runsKey, trigger, settings] = found.slice(1).map(([first]) => first);
+  const [paused, last, begunKey, runsKey, trigger, resumed, settingsKey] = found.slice(1).map(([first]) => first);
   const badKeys: Uint8Array[] = [];
   const read = <Value>(at: KeyValue | undefined, parse: (record: unknown) => Value | undefined): Value | undefined => {
     // The record of a run names a key, and JSON may spell a character with six.
@@ -172,6 +179,7 @@ export async function stateOf(
   const [holder] = queueOf(keys.lock, found[0] ?? []);
   const lastMs = last === undefined ? Number.NaN : Date.parse(textOf(last.value));
   const begun = read(begunKey, begunOf);
+  const settings = read(settingsKey, settingsOf);
   return {
     unchanged: [{ key: keys.last }, line, { prefix: keys.own }].map((range) =>
       when.modRevision(range, '<', revision + 1),
@@ -183,9 +191,11 @@ export async function stateOf(
     begun: begun !== undefined && !wasRepeated(begun, last?.version ?? 0, lastMs) ? begun : undefined,
     isBegunHeld: holder !== undefined && textOf(holder.key) === begun?.key,
     runs: read(runsKey, runsOf) ?? [],
-    triggeredAt: read(trigger, (record) => (isNumber(record) ? record : undefined)),
+    triggeredAt: read(trigger, timeOf),
     paused: paused !== undefined,
-    settings: read(settings, processOf),
+    resumedAt: read(resumed, timeOf),
+    settings,
+    sinceMs: settings?.since ?? settings?.startedAt,
     processes: (found[2 + singles.length] ?? [])
       .toSorted((one, other) => one.createRevision - other.createRevision)
       .flatMap((process) => read(process, processOf) ?? []),
@@ -202,7 +212,27 @@ function wasRepeated(begun: BegunRun, lastVersion: number, lastMs: number): bool
   return !begun.triggered && (writes > 1 || (writes === 1 && lastMs === begun.plannedAt));
 }
 
-function runsOf(record: unknown): readonly EndedRun[] | undefined {
+/** A miss has no field of its own, because a process of release 0.7.0 drops unknown fields when it adds a run. */
+export function isMissed(run: Partial<StartedRun> | undefined): boolean {
+  return run?.attempt === 0;
+}
+
+/** Returns the time until which every planned run has begun, was skipped on purpose, or is recorded as missed. */
+export function settledMsOf({ lastMs, begun, resumedAt, runs: [newest] }: ScheduleState): number {
+  const foundAt = isMissed(newest) ? newest?.startedAt : undefined;
+  return Math.max(lastMs || 0, begun?.plannedAt ?? 0, resumedAt ?? 0, foundAt ?? 0);
+}
+
+function timeOf(record: unknown): number | undefined {
+  return isNumber(record) ? record : undefined;
+}
+
+function settingsOf(record: unknown): (ScheduleProcess & { readonly since: number | undefined }) | undefined {
+  const process = processOf(record);
+  return process && { ...process, since: timeOf((record as { readonly since?: unknown }).since) };
+}
+
+export function runsOf(record: unknown): readonly EndedRun[] | undefined {
   if (!Array.isArray(record)) return undefined;
   return record.slice(0, RUNS_MAX).flatMap((run: unknown) => fieldsOf(run, ENDED, OF_EVERY_RUN) ?? []);
 }

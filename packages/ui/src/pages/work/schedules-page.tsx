@@ -34,6 +34,16 @@ const MARKS = 10;
 /** Number of processes that the panel names. */
 const PROCESSES_MAX = 20;
 
+function resultOf({ attempt, error }: Run): string {
+  if (attempt === 0) return 'Missed';
+  return error === undefined ? 'Done' : 'Failed';
+}
+
+/** A missed run has never started, so it is shown at its planned time. */
+function timeOf(run: Run): number | undefined {
+  return run.attempt === 0 ? run.plannedAt : run.startedAt;
+}
+
 function State({ schedule }: { readonly schedule: Schedule }): VNode {
   const { running, interrupted, paused, missedAt, triggeredAt, pattern, processes, runs } = schedule;
   if (schedule.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
@@ -44,7 +54,11 @@ function State({ schedule }: { readonly schedule: Schedule }): VNode {
   if (processes.length === 0) return <Pill tone="warn">No processes</Pill>;
   if (triggeredAt !== undefined) return <Status tone="accent">Starting</Status>;
   if (paused) return <Pill>Paused</Pill>;
-  return runs[0]?.error === undefined ? <Status tone="ok">On time</Status> : <Pill tone="bad">Failed</Pill>;
+  return runs[0]?.error === undefined ? (
+    <Status tone="ok">On time</Status>
+  ) : (
+    <Pill tone="bad">{resultOf(runs[0])}</Pill>
+  );
 }
 
 /** The last runs, oldest first. A failure's mark is taller, so that it differs by more than its colour. */
@@ -59,7 +73,7 @@ function Marks({ runs }: { readonly runs: readonly Run[] }): VNode {
         ) : (
           <span
             class={run.error === undefined ? 'ok' : 'bad'}
-            title={`${formatTime(run.startedAt ?? 0)}\n${run.error ?? 'Done'}`}
+            title={`${formatTime(timeOf(run) ?? 0)}\n${run.error ?? 'Done'}`}
           />
         ),
       )}
@@ -131,7 +145,8 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
 }
 
 function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: boolean }): VNode {
-  const { startedAt, durationMs, process, triggered, attempt = 1, error } = run;
+  const at = timeOf(run);
+  const { durationMs, process, triggered, attempt = 1, error } = run;
   const notes = [
     durationMs !== undefined && formatDuration(durationMs),
     triggered && 'on request',
@@ -141,9 +156,9 @@ function RunItem({ run, isRunning }: { readonly run: Run; readonly isRunning?: b
     <li>
       <div class="row schedule-run">
         <Status tone={isRunning ? 'accent' : error === undefined ? 'ok' : 'bad'}>
-          {isRunning ? 'Running' : error === undefined ? 'Done' : 'Failed'}
+          {isRunning ? 'Running' : resultOf(run)}
         </Status>
-        {startedAt !== undefined && <Time at={startedAt} />}
+        {at !== undefined && <Time at={at} />}
         <span class="muted grow">{notes.filter(Boolean).join(' · ')}</span>
         <KeyText value={process} />
       </div>
@@ -239,7 +254,8 @@ export function SchedulesPage(): VNode {
   const schedules = useCall('schedules', namesRequest(), LIVE_LIST);
   const summary = summaryOf(schedules.data, {
     overdue: ({ missedAt }) => missedAt !== undefined,
-    'failed at the last run': ({ runs }) => runs[0]?.error !== undefined,
+    'failed at the last run': ({ runs }) => runs[0]?.error !== undefined && runs[0].attempt !== 0,
+    'missed the last run': ({ runs }) => runs[0]?.attempt === 0,
     paused: ({ paused }) => paused,
   });
   const code = program("await store.schedule('report', '0 3 * * *', () => console.log('03:00'));");
