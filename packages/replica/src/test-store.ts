@@ -47,6 +47,17 @@ export class TestStore extends Store {
     this.#process.crash();
   }
 
+  /** Makes the clock wait for a handler and for the record of its result. @internal */
+  override running<Result>(job: Promise<Result>): Promise<Result> {
+    const { handlers, clock } = this.#shared;
+    if (handlers === undefined) return super.running(job);
+    handlers.set(job, this.#process);
+    return super.running(job).finally(() => {
+      handlers.delete(job);
+      clock.noteActivity();
+    });
+  }
+
   /** Shuts this simulated process down gracefully. The data remains available to the other processes. */
   override async close(options?: CloseOptions): Promise<void> {
     await this.leave(STORE_CLOSED, options?.timeoutMs ?? LEAVING_MS);

@@ -12,9 +12,15 @@ const SHORT_MS = 100;
 /** The clock assumes that all pending work is done once the event loop has been idle for this many iterations in a row. */
 const QUIET_TURNS = 4;
 
+/** Lets at least a millisecond of real time pass. A timer would not do, because the test may have installed fake timers. */
+function blockForMillisecond(): void {
+  Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 1);
+}
+
 export class TestClock implements Clock {
   readonly #startDateMs: number;
   readonly #expiry: { readonly nextMs: () => number; readonly expire: () => void };
+  readonly #isBusy: () => boolean;
   readonly #timers = new Set<Timer>();
   #nowMs = 0;
   /** Counter that the clock uses to detect idleness. Every event that may trigger further asynchronous work increments the counter. */
@@ -23,13 +29,15 @@ export class TestClock implements Clock {
 
   /**
    * The clock does not advance until the `ready` promise resolves. The clock calls `expiry.nextMs` to find the next lease deadline, and
-   * `expiry.expire` to end overdue leases.
+   * `expiry.expire` to end overdue leases. `isBusy` returns whether a handler runs that the clock must wait for.
    */
   constructor(
     startDateMs: number,
     ready: Promise<unknown>,
     expiry: { readonly nextMs: () => number; readonly expire: () => void },
+    isBusy: () => boolean,
   ) {
+    this.#isBusy = isBusy;
     this.#startDateMs = startDateMs;
     this.#advancing = ready.then(() => {});
     this.#expiry = expiry;
@@ -67,11 +75,20 @@ export class TestClock implements Clock {
 
   async #advance(endMs: number): Promise<void> {
     await this.#drain();
-    for (;;) {
+    for (let waitedMs = 0; ; ) {
       const next = this.#next();
       const leaseMs = this.#expiry.nextMs();
       const atMs = Math.min(next?.atMs ?? Infinity, leaseMs);
-      if (atMs > endMs) break;
+      const isBusy = this.#isBusy();
+      // The clock cannot just stand still: the handler may itself wait for a timer, or hang until its time limit.
+      if (isBusy && this.#nowMs + waitedMs < atMs) {
+        blockForMillisecond();
+        await this.#drain();
+        waitedMs += 1;
+        continue;
+      }
+      if (!isBusy && atMs > endMs) break;
+      waitedMs = 0;
       this.#nowMs = Math.max(this.#nowMs, atMs);
       if (leaseMs <= this.#nowMs) this.#expiry.expire();
       else if (next !== undefined) {

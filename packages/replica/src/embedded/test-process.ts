@@ -56,6 +56,7 @@ export class TestProcess implements Backend {
   #awake: Promise<void> = Promise.resolve();
   #wake: () => void = () => {};
   #isPaused = false;
+  #hasCrashed = false;
 
   constructor(
     member: Pick<Member, 'door'>,
@@ -99,6 +100,10 @@ export class TestProcess implements Backend {
     return this.#backend.closed;
   }
 
+  get isRunning(): boolean {
+    return !this.#isPaused && !this.#hasCrashed && !this.closed.aborted;
+  }
+
   end(): void {
     this.#backend.end();
   }
@@ -121,6 +126,7 @@ export class TestProcess implements Backend {
 
   /** Stops the process for good, like `kill -9`. */
   crash(): void {
+    this.#hasCrashed = true;
     this.#isPaused = false;
     this.#awake = new Promise(() => {});
   }

@@ -2,13 +2,18 @@
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
 import { TestClock } from './test-clock.js';
-import type { ProcessClock, TestNetwork } from './test-process.js';
+import type { ProcessClock, TestNetwork, TestProcess } from './test-process.js';
 
 export interface TestStoreOptions extends TestNetwork {
   /** Seed for all random choices. Default: 1. */
   readonly seed?: number;
   /** Date at which the clock starts. Default: the first moment of 2030 in UTC. */
   readonly startDate?: Date;
+  /**
+   * Whether the clock waits for the handlers of jobs and schedules, so that they can do real I/O. While a handler runs, the clock is no
+   * faster than real time, and advance() does not resolve. Default: false.
+   */
+  readonly awaitHandlers?: boolean;
 }
 
 export interface TestWorld {
@@ -16,22 +21,27 @@ export interface TestWorld {
   readonly clock: ProcessClock;
   readonly random: () => number;
   readonly network: TestNetwork;
+  /** The running handlers with their processes, if the clock waits for handlers. */
+  readonly handlers?: Map<Promise<unknown>, TestProcess> | undefined;
   /** Number of simulated processes created so far. */
   processes: number;
 }
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
-export function testWorld({ seed = 1, startDate, ...network }: TestStoreOptions = {}): TestWorld {
+export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: TestStoreOptions = {}): TestWorld {
   // Scheduled jobs load '@quorate/api/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
   // the import has finished.
   const loaded = import('@quorate/api/recipes/times');
-  const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, {
-    nextMs: () => member.store().nextLeaseDeadline() ?? Infinity,
-    expire: () => member.expire(),
-  });
+  const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
+  const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);
+  const expiry = {
+    nextMs: (): number => member.store().nextLeaseDeadline() ?? Infinity,
+    expire: (): boolean => member.expire(),
+  };
+  const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, expiry, isBusy);
   const member = new Standalone('test', '', rethrow, () => clock.nowMs());
-  return { member, clock, random: randomFrom(seed), network, processes: 0 };
+  return { member, clock, random: randomFrom(seed), network, handlers, processes: 0 };
 }
 
 function rethrow(error: unknown): never {
