@@ -4,7 +4,7 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { isBelowRecipes, reasonToLeave } from '@quorate/server/common/put-back';
+import { dueMsOf, isBelowRecipes, reasonToLeave } from '@quorate/server/common/put-back';
 
 /** A key in one of the two states. */
 export interface Stored {
@@ -141,18 +141,14 @@ function unpack(packed: Buffer): Difference[] {
   return differences;
 }
 
-/** A job's delay has a lease, but no owner who would write it again. Without it, a job that comes back would start at once. */
-function isPendingDelay({ key, value, lease }: Stored): boolean {
-  return lease !== 0n && key.includes('/delays/') && /^\d{13}$/.test(String(value)) && Number(value) > Date.now();
-}
-
 function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: Scope): Difference | undefined {
   const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
   const { key } = (then ?? now) as Stored;
   const skipped = { key, value: NOTHING, present: NOTHING, modRevision: now?.modRevision ?? 0, dueMs: 0 };
-  if (now === undefined && then !== undefined && isPendingDelay(then))
-    return { ...skipped, kind: 'create', value: then.value, dueMs: Number(then.value) };
+  const dueMs = (then && dueMsOf(then)) ?? 0;
+  if (now === undefined && then !== undefined && dueMs > Date.now())
+    return { ...skipped, kind: 'create', value: then.value, dueMs };
   const reason = reasonToLeave({
     isRecord: isBelowRecipes(key) && !isBelowRecipes(scope.prefix),
     hadLease: (then?.lease ?? 0n) !== 0n,

@@ -1,5 +1,6 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
+import { ttlMsUntil } from '@quorate/server/common/put-back';
 import { type Difference, isWrite, type Plan } from './plan.js';
 
 const AT_ONCE_MAX = 8;
@@ -120,7 +121,7 @@ function isUnchanged({ key, modRevision }: Difference): Condition {
 }
 
 function operationOf({ kind, key, value, dueMs }: Difference): Operation {
-  if (dueMs > 0) return op.put(key, value, { ttlMs: Math.max(1, dueMs - Date.now()) });
+  if (dueMs > 0) return op.put(key, value, { ttlMs: ttlMsUntil(dueMs) });
   return kind === 'delete' ? op.delete(key) : op.put(key, value);
 }
 

@@ -120,3 +120,26 @@ test('a preview ends when its time is up, since other slow calls wait for it', a
   const { isMore, counts } = await page.call('keys/restore-preview', { prefix: 'a/', revision });
   assert.deepEqual([isMore, counts.changed], [true, 1]);
 });
+
+test('the jobs of a deleted queue come back with the rest of their delays', async (t) => {
+  const { page, store } = await started(t, {});
+  const queue = store.queue('q');
+  const delays = { day: 86_400_000, month: 30 * 86_400_000 };
+  for (const dropsLeases of [false, true]) {
+    for (const [id, delayMs] of Object.entries(delays)) await queue.add(0, { id, delayMs });
+    await queue.add(0, { id: 'due' });
+    const { revision } = await store.kv.put('q/delays/due', String(Date.now() - 1), { ttlMs: delays.day });
+    const seenRevision = (await store.kv.deleteRange({ prefix: 'q/' })).revision;
+    const request = { prefix: 'q/', revision, seenRevision, dropsLeases };
+    assert.equal((await page.call('keys/restore-preview', request)).leaseGone, 0);
+    await restore(page, request);
+    const { waiting, delayed } = await queue.counts();
+    assert.deepEqual({ waiting, delayed }, { waiting: 1, delayed: 2 });
+    for (const [id, delayMs] of Object.entries(delays)) {
+      const key = (await store.kv.get(`q/delays/${id}`)) ?? assert.fail();
+      const { ttlMs } = (await page.call('lease', { id: key.lease.toString(16) })).lease;
+      assert.ok(ttlMs <= delayMs && ttlMs >= Number(key.value) - Date.now(), `${id} has a TTL of ${ttlMs} ms`);
+    }
+    await store.kv.deleteRange({ prefix: 'q/' });
+  }
+});

@@ -5,11 +5,12 @@
  * revision. So it never overwrites a change that the visitor has not seen. Differences that do not fit into one transaction take several
  * steps, each with a call of its own (restore-steps.ts).
  */
+import { updateOf } from '@quorate/replica/serving';
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
 import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import { isBelowRecipes, reasonToLeave } from '../../common/put-back.js';
+import { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
 import { read, type Table, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
@@ -30,8 +31,17 @@ interface Restore extends Scope {
   readonly dropsLeases?: boolean | undefined;
 }
 
+/** Returns the end of a job's delay that has been deleted. The delay sorts before its job, so no step brings the job back without it. */
+function deletedDelayOf({ left, right }: Difference): number | undefined {
+  return left === undefined && right !== undefined ? dueMsOf(right) : undefined;
+}
+
 /** Whether a key stays as it is. With `dropsLeases`, a past lease does not count: the key comes back without it, and so has no owner. */
-function isLeft({ prefix, dropsLeases }: Restore, { key, left, right }: Difference): boolean {
+function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boolean {
+  const { key, left, right } = difference;
+  const dueMs = deletedDelayOf(difference);
+  // `dropsLeases` does not apply, because a delay without a lease would hold its job for ever.
+  if (dueMs !== undefined) return dueMs <= Date.now();
   // For a key that the visitor has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
   if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
   const reason = reasonToLeave({
@@ -70,8 +80,12 @@ function* survey(
   return next !== undefined;
 }
 
-function operationOf({ key, left, right }: Difference): Operation {
-  return right === undefined ? deletionOf(key) : putOf(key, right.value, { lease: left?.lease ?? NO_LEASE });
+function operationOf(difference: Difference): Operation {
+  const { key, left, right } = difference;
+  if (right === undefined) return deletionOf(key);
+  const dueMs = deletedDelayOf(difference);
+  const lifetime = dueMs === undefined ? { lease: left?.lease ?? NO_LEASE } : updateOf({ ttlMs: ttlMsUntil(dueMs) });
+  return putOf(key, right.value, lifetime);
 }
 
 export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
