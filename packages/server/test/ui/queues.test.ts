@@ -187,3 +187,34 @@ test('a user sees and changes only the queues and schedules that the permissions
   const results = [reads('é/q'), writes('é/q'), reads('b/q'), writes('b/q'), reads('none'), writes('a/q')];
   assert.deepEqual(await Promise.all(results.map(outcomes)), ['200', denied, denied, denied, denied, '200']);
 });
+
+test('the problems are the failed jobs and missed runs that the user may read, also beyond a page of queues', async (t) => {
+  const users = { anna: { 'a/': 'read' }, lister: { 'quorate/queues/': 'read' } } as const;
+  const { store, page } = await runPage(t, { users });
+  const queues = [...idsTo(300), 'a/q', 'b/q'].map((name) => `${name}/`);
+  await putAll(store, 'quorate/queues/', queues, '');
+  await putAll(store, 'a/q/failed/', idsTo(2), { value: 0, failures: 1 });
+  await putAll(store, 'b/q/failed/', idsTo(3), { value: 0, failures: 1 });
+  const settings = { process: 'gone', startedAt: 0, pattern: '0 0 29 2 *', timeZone: 'UTC' };
+  for (const name of ['a/restarted', 'b/deserted', 'b/paused'])
+    await store.kv.put(`quorate/schedules/${name}/.schedule/settings`, JSON.stringify(settings));
+  await store.scheduled('b/paused').pause();
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  const onError = t.mock.fn();
+  for (const name of ['a/new', 'a/restarted'])
+    void store.schedule(name, settings.pattern, () => {}, { onError, signal: stopping.signal });
+  await waitUntil(() => onError.mock.callCount() === 1, 'the miss is reported');
+  const seenBy = async (user: string): Promise<Row> => await (await page.logIn(user)).call('work/problems');
+  const found = (...names: string[]): object => ({ count: names.length, names, isMore: false });
+  assert.deepEqual(await seenBy('root'), {
+    failedJobs: 5,
+    queues: found('a/q', 'b/q'),
+    schedules: found('a/restarted', 'b/deserted'),
+  });
+  assert.deepEqual(await seenBy('anna'), { failedJobs: 2, queues: found('a/q'), schedules: found('a/restarted') });
+  assert.deepEqual(await seenBy('lister'), { failedJobs: 0, queues: found(), schedules: found() });
+  await store.scheduled('a/restarted').trigger();
+  await waitUntil(async () => (await store.scheduled('a/restarted').status())?.runs.length === 2, 'the run ends');
+  assert.deepEqual((await seenBy('anna')).schedules, found());
+});

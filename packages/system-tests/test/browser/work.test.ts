@@ -167,3 +167,25 @@ browserTest('a read-only page shows a queue, and changes no work', async ({ site
     assert.equal((body as { error: { code: string } }).error.code, 'read-only', name);
   }
 });
+
+browserTest('the overview leads to failed jobs and missed runs', async ({ t, store, open, mode }) => {
+  const [name, pattern, signal] = [`a/${HTML}`, '0 0 29 2 *', signalOf(t)];
+  const queue = store.queue(name, { attempts: 1 });
+  await queue.add(1);
+  void queue.work(() => assert.fail('broken'), { ttlMs, signal, onFailure: () => {} });
+  const settings = { process: 'gone', startedAt: 0, pattern, timeZone: 'UTC' };
+  await store.kv.put(`quorate/schedules/${name}/.schedule/settings`, JSON.stringify(settings));
+  await new Promise((onError) => void store.schedule(name, pattern, () => {}, { signal, onError }));
+  await waitUntil(async () => (await queue.counts()).failed === 1, 'the job fails');
+
+  const page = await open('overview');
+  const links = page.getByRole('list', { name: 'Failed jobs and missed runs' }).getByRole('link', { name });
+  await links.first().waitFor();
+  await assertNoMarkup(page);
+  if (mode === 'plain') await checkAccessibility(page);
+  await links.first().click();
+  await page.getByRole('tab', { name: 'Failed 1', selected: true }).waitFor();
+  await page.goBack();
+  await links.last().click();
+  await page.getByLabel('Details').getByRole('listitem').getByText('Missed', { exact: true }).waitFor();
+});

@@ -58,6 +58,7 @@ export interface Run {
   readonly plannedAt?: number | undefined;
   readonly startedAt?: number | undefined;
   readonly process: string;
+  /** 0 for a run that was missed. */
   readonly attempt?: number | undefined;
   readonly triggered?: boolean | undefined;
   readonly durationMs?: number | undefined;
@@ -119,7 +120,25 @@ export interface Lease extends LeaseTimes {
   readonly keys: readonly JsonBytes[];
 }
 
+/** The queues or schedules that have a problem. */
+export interface Affected {
+  readonly count: number;
+  /** The first few names. */
+  readonly names: readonly string[];
+  /** Whether there were too many to check them all. */
+  readonly isMore: boolean;
+}
+
+export interface WorkProblems {
+  readonly failedJobs: number;
+  /** The queues that have failed jobs. */
+  readonly queues: Affected;
+  /** The schedules that are overdue, or whose latest run was missed. */
+  readonly schedules: Affected;
+}
+
 export type WorkCalls = {
+  'work/problems': { request: Nothing; response: WorkProblems };
   queues: { request: NamesRequest; response: Paged<QueueRow> };
   /** The counts are of `revision` or later. */
   queue: { request: { name: string }; response: { queue: QueueRow; workers: readonly Worker[]; revision: number } };

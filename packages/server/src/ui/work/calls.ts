@@ -10,6 +10,7 @@ import { parsedJson } from '../common/json.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
 import { NAMES } from './pages.js';
+import { findProblems } from './problems.js';
 import { addJob, changeFailed, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
 import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
 
@@ -34,6 +35,8 @@ async function done(change: Promise<void>): Promise<Nothing> {
 }
 
 export const WORK_CALLS: Table<WorkCalls> = {
+  'work/problems': read({}, (_, context) => findProblems(context), { isSlow: true }),
+
   queues: read(NAMES, listQueues, { isSlow: true }),
   queue: read({ name }, showQueue),
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>

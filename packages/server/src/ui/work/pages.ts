@@ -13,7 +13,7 @@ import { inSlices } from './slices.js';
 
 export const PAGE_ROWS = 50;
 /** Length to which a longer name is cut. A list keeps a page of names in memory, and a key can have a megabyte. */
-const NAME_CHARS_MAX = 4_096;
+export const NAME_CHARS_MAX = 4_096;
 
 export const NAMES: Shape<NamesRequest> = { filter: checks.optional(checks.text), after: checks.optional(checks.text) };
 

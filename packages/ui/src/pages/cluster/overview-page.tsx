@@ -15,6 +15,7 @@ import { Problems } from './problems.js';
 import { durationsIn, percentile, windowOf } from './rates.js';
 import { Ring } from './ring.js';
 import { healthSentence, nameOf } from './sentence.js';
+import { WorkProblems } from './work-problems.js';
 
 const EVENTS_SHOWN = 5;
 /** Seconds over which the table's percentile of disk syncs is computed. An idle member syncs rarely. */
@@ -129,11 +130,13 @@ function Events(): VNode {
 }
 
 function Content({ overview }: { readonly overview: Overview }): VNode {
+  const hasLeader = overview.health.state !== 'electing' && overview.health.state !== 'no-quorum';
   const elections = overview.leaderships.length;
   return (
     <div class={connection.value.isUp ? 'cluster-overview' : 'cluster-overview stale'}>
       <Headline overview={overview} />
       <Problems overview={overview} problems={problemsOf(overview)} />
+      {hasLeader && <WorkProblems />}
       <Table
         label="Members"
         columns={columnsOf(overview)}
