@@ -72,3 +72,11 @@ export function updatedValue(
       return computation satisfies never;
   }
 }
+
+/** The last part of a token bucket's key, where a slot has its number. */
+export const BUCKET_KEY = 'bucket';
+
+/** Returns the prefix for a rate limit's period that finds the keys below its name's `prefix` in use by another period. */
+export function periodPrefix(prefix: string, periodMs: number): string {
+  return `${prefix}@${periodMs}ms/`;
+}

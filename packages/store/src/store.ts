@@ -28,6 +28,7 @@ import { Debt } from './history/debt.js';
 import { HeldHistory } from './history/held-history.js';
 import { changesOf, type KeyChange } from './history/key-changes.js';
 import { checkKeyspace } from './keyspace/invariants.js';
+import type { KeyRanges } from './keyspace/key-ranges.js';
 import { Keyspace } from './keyspace/keyspace.js';
 import { Readers } from './keyspace/readers.js';
 import { SLAB_BYTES_DEFAULT } from './keyspace/slabs.js';
@@ -235,6 +236,11 @@ export class Store extends LeaseQueries {
   /** Returns an error code if the request is denied, otherwise undefined. Everything is allowed while authentication is disabled. */
   refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     return this.#control.rights.refusalOf(author, demand, ifCostly);
+  }
+
+  /** Returns the keys that the author may read, or undefined for all keys. */
+  readableBy(author: Author | undefined): KeyRanges | undefined {
+    return this.#control.rights.readableBy(author);
   }
 
   /** Keeps the changes from `revision` on readable by historyScan(), whatever is compacted later. */

@@ -10,14 +10,17 @@
  *
  * Quorate finds and takes a free slot in one request, from cluster version 5 on (take-slot.ts in @quorate/store). Elsewhere the client
  * reads the slots and takes one by compare-and-set. Both ways use the same keys, so their callers can share a limit.
+ *
+ * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and windowOf() does so elsewhere.
  */
+import { BUCKET_KEY, periodPrefix } from '@quorate/proto/updates';
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
-import type { KeyValue } from '../store/backend.js';
+import type { Condition, KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { LimitChecks } from '../store/limit-checks.js';
 import { op, when } from '../store/operations.js';
@@ -25,7 +28,10 @@ import { op, when } from '../store/operations.js';
 export interface RateLimitOptions extends CallOptions {
   /** Number of calls in `perMs` milliseconds, and the largest burst. */
   readonly count: number;
-  /** Length of the window, or the time in which an empty bucket fills, in milliseconds. Rounded up to seconds on etcd. */
+  /**
+   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Each value is a separate limit of the name. Rounded up
+   * to seconds on etcd.
+   */
   readonly perMs: number;
   /**
    * `token-bucket` keeps one key for each name, and gives back one call every `perMs / count` milliseconds. `sliding-window` keeps a key for
@@ -44,8 +50,6 @@ export interface RateLimitResult {
 
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
-/** The last part of a bucket's key, where a slot has its number. */
-const BUCKET = 'bucket';
 /**
  * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further slots are only
  * counted, unless the check turns out to need them all.
@@ -88,7 +92,7 @@ export async function rateLimit(store: BasicStore, name: string, options: RateLi
   }
   try {
     const answer =
-      (isBucket ? await there.tokens.take({ key: `${prefix}${BUCKET}`, count, ttlMs }, call) : undefined) ??
+      (isBucket ? await there.tokens.take({ key: `${prefix}${BUCKET_KEY}`, count, ttlMs }, call) : undefined) ??
       (await there.slots.take({ key: prefix, count, ttlMs }, isBucket ? left() : call).catch(unlessFull));
     if (answer === undefined) return await checkHere(store, prefix, count, ttlMs, left);
     return { allowed: answer >= 0, remaining: Math.max(0, answer), retryAfterMs: Math.max(0, -answer) };
@@ -112,28 +116,69 @@ async function checkHere(
   ttlMs: number,
   left: () => Bounds,
 ): Promise<RateLimitResult> {
-  const slotOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
-  // Ignore two kinds of keys under the prefix:
-  // - keys of a rate limit with a nested name, such as `a/1` inside `a`, whose slot number parses as NaN;
-  // - slots left over from a time when the limit was higher.
-  const isSlot = (found: KeyValue): boolean => slotOf(found) < count;
-  // Select the keys that have a digit after the prefix. The range ends at ':', the character after '9' in ASCII.
-  const slots = { from: `${prefix}0`, to: `${prefix}:` };
   for (;;) {
-    let read = await store.kv.range({ ...slots, limit: LISTED_MAX, ...left() });
-    const mustList = read.count > LISTED_MAX && (read.count > count * SPARSE || !read.keyValues.every(isSlot));
-    if (mustList) read = await store.kv.range({ ...slots, ...left() });
-    const taken = read.keyValues.filter(isSlot);
-    const free = count - taken.length - (read.count - read.keyValues.length);
+    const { window, condition } = await windowOf(prefix, ttlMs, (at) => readWindow(store, at, count, left));
+    // Ignore the slots that are left over from a time when the limit was higher.
+    const taken = window.slots.filter(({ number }) => number < count);
+    const free = count - taken.length - window.unlisted;
     if (free === 0) return { allowed: false, remaining: 0, retryAfterMs: await untilFree(store, taken, left()) };
     // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent callers rare.
-    let slot = Math.floor(store.random() * (count - taken.length));
-    for (const occupied of taken.map(slotOf).toSorted((one, other) => one - other)) {
+    // In an empty window callers must collide, so that only one period gets these keys.
+    let slot = window.slots.length === 0 ? 0 : Math.floor(store.random() * (count - taken.length));
+    for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
     }
-    const isTaken = await take(store, `${prefix}${slot}`, ttlMs, left());
+    const isTaken = await take(store, `${window.prefix}${slot}`, ttlMs, condition, left());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
+}
+
+interface SlidingWindow {
+  readonly prefix: string;
+  readonly slots: readonly (KeyValue & { readonly number: number })[];
+  /** Number of further slots, which were only counted. */
+  readonly unlisted: number;
+}
+
+/** Selects the keys that have a digit after the prefix. The range ends at ':', the character after '9' in ASCII. */
+function slotRange(prefix: string): { readonly from: string; readonly to: string } {
+  return { from: `${prefix}0`, to: `${prefix}:` };
+}
+
+async function readWindow(
+  store: BasicStore,
+  prefix: string,
+  count: number,
+  left: () => Bounds,
+): Promise<SlidingWindow> {
+  // The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN.
+  const numberOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
+  let read = await store.kv.range({ ...slotRange(prefix), limit: LISTED_MAX, ...left() });
+  const isSparse = read.count <= count * SPARSE && read.keyValues.every((found) => numberOf(found) < count);
+  if (read.count > LISTED_MAX && !isSparse) read = await store.kv.range({ ...slotRange(prefix), ...left() });
+  const slots = read.keyValues
+    .map((found) => ({ ...found, number: numberOf(found) }))
+    .filter(({ number }) => number >= 0);
+  return { prefix, slots, unlisted: read.count - read.keyValues.length };
+}
+
+/** Finds the window of a period, and the condition under which that choice still holds. */
+async function windowOf(
+  prefix: string,
+  ttlMs: number,
+  read: (prefix: string) => Promise<SlidingWindow>,
+): Promise<{ readonly window: SlidingWindow; readonly condition: Condition }> {
+  const remains = ({ key, value }: KeyValue): Condition => when.value(key, '=', value);
+  const plain = await read(prefix);
+  const [first] = plain.slots;
+  // The empty slots of the oldest clients count for any period.
+  if (first !== undefined && (Number(textOf(first.value)) || ttlMs) === ttlMs)
+    return { window: plain, condition: remains(first) };
+  const own = await read(periodPrefix(prefix, ttlMs));
+  const [ownFirst] = own.slots;
+  if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst) };
+  if (first !== undefined) return { window: own, condition: remains(first) };
+  return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }
 
 /** Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires. */
@@ -150,12 +195,18 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
 }
 
-/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first. */
-async function take(store: BasicStore, key: string, ttlMs: number, call: CallOptions): Promise<boolean> {
+/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first, or if the condition is false. */
+async function take(
+  store: BasicStore,
+  key: string,
+  ttlMs: number,
+  condition: Condition,
+  call: CallOptions,
+): Promise<boolean> {
   try {
     const { succeeded } = await store
       .txn()
-      .when(when.absent(key))
+      .when(when.absent(key), condition)
       .do(op.put(key, String(ttlMs), { ttlMs }))
       .commit(call);
     return succeeded;

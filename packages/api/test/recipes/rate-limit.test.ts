@@ -42,6 +42,8 @@ test('limits are refused with advice while other writes still have room', async 
   await assert.rejects(Promise.reject(failures[0]), { kind: 'no-space', message: /use algorithm: 'token-bucket'/ });
   assert.ok((await store.kv.range({ prefix: 'quorate/limits/', limit: 1 })).count > 2_000);
   assert.equal((await store.rateLimit('reached', reached)).allowed, false);
+  // Buckets have a reserve that windows cannot take.
+  await Promise.all(Array.from({ length: 120 }, (_, name) => store.rateLimit(`spared-${name}`, BUCKET)));
   const addBuckets = async (): Promise<void> => {
     for (let name = 0; name < 500; name++) await store.rateLimit(`new-${name}`, BUCKET);
   };
@@ -140,15 +142,74 @@ for (const kind of STORES) {
 
 test('a token bucket refills evenly, leaves no key when it is full, and is apart from a window of its name', async () => {
   const store = testStore();
-  const call = (count = 3, perMs = 1_000) => store.rateLimit('a', { count, perMs, algorithm: 'token-bucket' });
+  const call = (count = 3) => store.rateLimit('a', { count, perMs: 1_000, algorithm: 'token-bucket' });
   assert.deepEqual([(await call()).remaining, (await call()).remaining, (await call()).remaining], [2, 1, 0]);
   assert.deepEqual(await call(), { allowed: false, remaining: 0, retryAfterMs: 334 });
   assert.equal((await store.rateLimit('a', { count: 3, perMs: 1_000 })).remaining, 2);
   await store.clock.advance(334);
   assert.deepEqual(await call(), { allowed: true, remaining: 0, retryAfterMs: 0 });
   assert.equal((await call(1)).retryAfterMs, 1_000, 'the missing tokens count against a lower count');
-  assert.equal((await call(10, 5_000)).remaining, 6, 'and against a higher one');
+  assert.equal((await call(10)).remaining, 6, 'and against a higher one');
   await store.clock.advance(2_000);
   assert.equal((await store.kv.range({ prefix: 'quorate/limits/' })).count, 0);
   await assert.rejects(store.rateLimit('a', { count: 1, perMs: 1, algorithm: 'bucket' as never }), /token-bucket/);
+});
+
+for (const [algorithm, expected] of [
+  ['token-bucket', 116],
+  ['sliding-window', 100],
+] as const) {
+  test(`${algorithm}: a name keeps both a limit for each second and one for each hour`, async () => {
+    const store = testStore();
+    const allows = async (name: string, count: number, perMs: number): Promise<boolean> =>
+      (await store.rateLimit(name, { count, perMs, algorithm })).allowed;
+    const passed = { a: 0, b: 0 };
+    for (let second = 0; second < 600; second++) {
+      if ((await allows('a', 10, 1_000)) && (await allows('a', 100, 3_600_000))) passed.a++;
+      if ((await allows('b', 100, 3_600_000)) && (await allows('b', 10, 1_000))) passed.b++;
+      await store.clock.advance(1_000);
+    }
+    assert.deepEqual(passed, { a: expected, b: expected });
+  });
+}
+
+for (const kind of STORES) {
+  test(`each period of a name counts for itself, in ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    for (const algorithm of ['token-bucket', 'sliding-window'] as const) {
+      const name = `app/${algorithm}`;
+      const allowedOf = async (count: number, hours: number): Promise<number> => {
+        const limit = { count, perMs: hours * 3_600_000, algorithm };
+        const calls = Array.from({ length: 6 }, () => opened.store.rateLimit(name, limit));
+        return (await Promise.all(calls)).filter(({ allowed }) => allowed).length;
+      };
+      assert.deepEqual(await Promise.all([allowedOf(5, 24), allowedOf(3, 2)]), [5, 3]);
+      assert.equal(await allowedOf(2, 1), 2, 'a new plan starts afresh');
+      // These deletions stand for the expiry of the period that came first.
+      const prefix = `quorate/limits/${name}/`;
+      await opened.root.kv.deleteRange({ from: `${prefix}0`, to: `${prefix}:` });
+      await opened.root.kv.delete(`${prefix}bucket`);
+      assert.equal(await allowedOf(2, 1), 0);
+      await opened.root.kv.deleteRange({ prefix });
+      assert.equal(await allowedOf(2, 1), 2);
+    }
+  });
+}
+
+test('a bucket as release 0.7.0 stored it keeps counting beside another period', async () => {
+  const store = testStore();
+  await store.kv.put('quorate/limits/a/bucket', '2/6000000/0', { ttlMs: 6_000_000 });
+  assert.equal((await store.rateLimit('a', { ...BUCKET, perMs: 1_000 })).allowed, true);
+  assert.equal((await store.rateLimit('a', BUCKET)).retryAfterMs, 3_000_000);
+});
+
+test('periods stay apart among the keys of many longer names', async () => {
+  const store = testStore();
+  const daily = { count: 2, perMs: 86_400_000 };
+  await Promise.all(Array.from({ length: 200 }, (_, at) => store.rateLimit(`a/0${at}`, daily)));
+  await Promise.all([store.rateLimit('a', daily), store.rateLimit('a', daily)]);
+  await store.kv.delete('quorate/limits/a/0');
+  assert.equal((await store.rateLimit('a', { count: 1, perMs: 1_000 })).allowed, true);
+  assert.deepEqual(await store.rateLimit('a', daily), { allowed: true, remaining: 0, retryAfterMs: 0 });
 });

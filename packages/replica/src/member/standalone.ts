@@ -2,6 +2,7 @@
 
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { type Applied, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
+import { withPeriodKeys } from '@quorate/store/write/limit-periods';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemClock } from '../adapters/system/system.js';
 import { nextIteration } from '../adapters/system/timers.js';
@@ -155,7 +156,7 @@ export class Standalone implements BareMember {
     if (operation.kind === 'auth') this.#store.raiseClusterVersion(VERSIONS.highest);
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
-    const command = { ...given, operation: timed, timeMs };
+    const command = withPeriodKeys(this.#store.keyspace, { ...given, operation: timed, timeMs });
     this.#store.dates.note(Math.floor(Date.now() / 1000), this.#store);
     this.#store.numbered.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);

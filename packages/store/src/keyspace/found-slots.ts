@@ -4,7 +4,7 @@
  */
 import { countBelow } from '../model/search.js';
 import type { RecordReader } from './record.js';
-import type { Version } from './versions.js';
+import type { Version, Versions } from './versions.js';
 
 /** Digits of the largest safe integer. Parsing a longer number would take time that no bound counts. */
 export const DIGITS_MAX = 16;
@@ -72,6 +72,12 @@ export class FoundSlots {
   }
 }
 
+/** Returns the number that follows the prefix in a version's key, or undefined if the key is no slot. */
+export function slotNumber(versions: Versions, head: Version, prefixBytes: number): number | undefined {
+  const key = versions.keyHandle(head);
+  return versions.keys.length(key) - prefixBytes > DIGITS_MAX ? undefined : versions.keys.numberFrom(key, prefixBytes);
+}
+
 /** Collects the slots among a limit's keys, which must come in key order. Numbers with equally many digits then ascend, so nothing is sorted. */
 export class SlotFinder {
   readonly #record: RecordReader;
@@ -87,10 +93,9 @@ export class SlotFinder {
 
   offer(head: Version): void {
     const { versions } = this.#record;
-    const key = versions.keyHandle(head);
-    const digits = versions.keys.length(key) - this.#prefixBytes;
-    const number = digits > DIGITS_MAX ? undefined : versions.keys.numberFrom(key, this.#prefixBytes);
+    const number = slotNumber(versions, head, this.#prefixBytes);
     if (number === undefined) return;
+    const digits = versions.keys.length(versions.keyHandle(head)) - this.#prefixBytes;
     this.#numbers[digits] ??= [];
     this.#heads[digits] ??= [];
     this.#numbers[digits].push(number);

@@ -10,10 +10,10 @@
 import { Heap } from '../bytes/heap.js';
 import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
-import { DIGITS_MAX, type FoundSlots, SlotFinder } from './found-slots.js';
+import { DIGITS_MAX, type FoundSlots, SlotFinder, slotNumber } from './found-slots.js';
 import type { RecordReader } from './record.js';
 import { rank, type Tree } from './tree.js';
-import { isTombstone, NO_VERSION } from './versions.js';
+import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
 /** Only limits below this prefix keep an index, so that other writes need not look for one. */
 export const LIMITS_PREFIX = 'quorate/limits/';
@@ -188,6 +188,20 @@ export class SlotIndexes {
   /** Like of(), but returns undefined if the index would take long to build. */
   atHand(prefix: Key): SlotIndex | undefined {
     return this.#byPrefix.get(prefix) ?? this.#build(prefix, EARLY_VISITS_MAX);
+  }
+
+  /** Returns the version of some taken slot. Like atHand(), it gives up if the keys of longer names hide the slots of a limit without an index. */
+  anySlot(prefix: Key): Version | undefined {
+    const { tree, record } = this.#keys;
+    const index = this.#byPrefix.get(prefix);
+    if (index !== undefined) return index.oldest === undefined ? undefined : tree.find(`${prefix}${index.oldest}`);
+    const cursor = new Cursor(tree.root, record.versions, slotRange(prefix), true);
+    for (let visited = 0; cursor.version !== NO_VERSION && visited < EARLY_VISITS_MAX; cursor.next()) {
+      if (isTombstone(cursor.version)) continue;
+      if (slotNumber(record.versions, cursor.version, prefix.length) !== undefined) return cursor.version;
+      visited++;
+    }
+    return undefined;
   }
 
   #build(prefix: Key, visitsMax: number): SlotIndex | undefined {

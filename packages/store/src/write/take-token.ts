@@ -8,7 +8,7 @@
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
-import { type Key, type PutOperation, putOf } from '../model/types.js';
+import { type Key, type LeaseInfo, type PutOperation, putOf } from '../model/types.js';
 import type { Control } from './control.js';
 import { type LimitDecision, textBytes } from './take-slot.js';
 
@@ -26,8 +26,15 @@ function divideUp(amount: bigint, by: bigint): bigint {
   return (amount + by - 1n) / by;
 }
 
-/** Returns undefined for a full bucket. A key that is no bucket counts as a full one. */
-function bucketAt({ tree, record, leases }: Keyspace, time: Pick<Control, 'leftMs'>, key: Key): Bucket | undefined {
+interface StoredBucket {
+  readonly lease: LeaseInfo;
+  readonly tokens: string;
+  readonly ms: string;
+  readonly spare: string;
+}
+
+/** Returns the lease of a bucket and the parts of its value, or undefined if the key is no bucket. */
+function storedBucket({ tree, record, leases }: Keyspace, key: Key): StoredBucket | undefined {
   const head = tree.find(key);
   if (head === NO_VERSION || isTombstone(head)) return undefined;
   record.read(head);
@@ -38,6 +45,19 @@ function bucketAt({ tree, record, leases }: Keyspace, time: Pick<Control, 'leftM
   for (const byte of value) text += String.fromCharCode(byte);
   const [, tokens, ms, spare] = BUCKET.exec(text) ?? [];
   if (tokens === undefined || ms === undefined || spare === undefined) return undefined;
+  return { lease, tokens, ms, spare };
+}
+
+export function bucketPeriod(keyspace: Keyspace, key: Key): number | undefined {
+  const stored = storedBucket(keyspace, key);
+  return stored && Number(stored.ms);
+}
+
+/** Returns undefined for a full bucket. A key that is no bucket counts as a full one. */
+function bucketAt(keyspace: Keyspace, time: Pick<Control, 'leftMs'>, key: Key): Bucket | undefined {
+  const stored = storedBucket(keyspace, key);
+  if (stored === undefined) return undefined;
+  const { lease, tokens, ms, spare } = stored;
   const perMs = BigInt(tokens);
   const missing = BigInt(time.leftMs(lease)) * perMs - BigInt(spare);
   return missing > 0n ? { perMs, perToken: BigInt(ms), missing } : undefined;

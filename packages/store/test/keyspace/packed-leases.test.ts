@@ -14,7 +14,6 @@ import {
 } from '../../src/index.js';
 import { LeaseRows } from '../../src/keyspace/lease-rows.js';
 import { compareByDeadline, lastingMs, PACKED_LEASE_BYTES } from '../../src/keyspace/leases.js';
-import { hasRoomForSlot } from '../../src/write/take-slot.js';
 
 const lasting = (key: string, lease: LeaseId, ttlMs = 60_000) =>
   put(key, '', { lease, update: { computation: undefined, ttlMs } });
@@ -247,19 +246,6 @@ test('the list omits the leases of keys if the heap is too small for it', () => 
   assert.equal(store.leases().length, 100);
   apply(store, lasting(name(100), 100n));
   assert.deepEqual(store.leases(), [store.lease(-1n)]);
-});
-
-test('rate limits get half of the heap limit, whether their names are short or long', () => {
-  for (const length of [10, 900]) {
-    const store = open(7);
-    for (let lease = 1n; ; lease++) {
-      const update = { computation: undefined, ttlMs: 1_000, slots: 5 };
-      const check = put(`quorate/limits/${`${lease}`.padEnd(length, 'x')}/`, '', { lease, update });
-      if (!hasRoomForSlot(store, check, { bytes: 1e9, heapBytes: 100_000 - store.heapBytes })) break;
-      assert.equal(apply(store, check).kind, 'put');
-    }
-    assert.ok(store.heapBytes > 48_000 && store.heapBytes < 52_000, `${store.heapBytes} bytes`);
-  }
 });
 
 test('the cost of a put covers the promotion of its lease', () => {

@@ -19,7 +19,7 @@
  * the reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted
  * early, because it would otherwise use up the reserve.
  *
- * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (packages/store/src/write/take-slot.ts).
+ * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (limit-room.ts).
  *
  * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
  * first.

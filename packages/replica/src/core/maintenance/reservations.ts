@@ -36,6 +36,9 @@ export class Reservations {
   readonly #markers = new Map<string, PendingMarkers>();
   /** The log index of each grant that is too long for a marker. Behind a revocation, it replaces a short lease of the same id. */
   readonly #longGrants = new Map<LeaseId, number>();
+  /** The period of each key that a pending check of a rate limit names, for each batch. */
+  #olderPeriods: Map<Key, number> | undefined;
+  #newerPeriods: Map<Key, number> | undefined;
 
   constructor(platform: Platform, store: () => Store) {
     this.#platform = platform;
@@ -90,6 +93,8 @@ export class Reservations {
       if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
     this.#older = isReleased ? new Cost() : this.#newer;
     this.#newer = new Cost();
+    this.#olderPeriods = isReleased ? undefined : this.#newerPeriods;
+    this.#newerPeriods = undefined;
     this.#olderIndex = log.lastIndex;
     this.#term = term;
     if (!isNew) return;
@@ -111,6 +116,10 @@ export class Reservations {
 
   #add(batch: Cost, cost: Cost, index: number): void {
     batch.add(cost);
+    if (cost.slots !== undefined) {
+      this.#newerPeriods ??= new Map();
+      for (const { key, update } of cost.slots) if (update !== undefined) this.#newerPeriods.set(key, update.ttlMs);
+    }
     if (cost.markers !== undefined) {
       const { author, bytes, heapBytes } = cost.markers;
       const pending = this.#markers.get(author.user) ?? { entries: [], bytes: 0, heapBytes: 0 };
@@ -126,6 +135,8 @@ export class Reservations {
     indexes.push(index);
     this.#grants.set(cost.leaseUser, indexes);
   }
+
+  readonly periodAt = (key: Key): number | undefined => this.#newerPeriods?.get(key) ?? this.#olderPeriods?.get(key);
 
   /** Whether a pending put may give the key a large or computed value. */
   mayGrow(key: Key): boolean {

@@ -6,6 +6,7 @@
  */
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
 import {
+  type Author,
   authChangeIn,
   bytesWithoutTicket,
   type Command,
@@ -19,9 +20,9 @@ import {
   SYSTEM,
 } from '@quorate/store';
 import { LIGHT_KEY_LEASE_VERSION } from '@quorate/store/keyspace/leases';
-import type { MarkerPuts } from '@quorate/store/write/cost';
+import type { Cost, MarkerPuts } from '@quorate/store/write/cost';
 import { limitReached } from '@quorate/store/write/limit-check';
-import { hasRoomForSlot } from '@quorate/store/write/take-slot';
+import { withPeriodKeys } from '@quorate/store/write/limit-periods';
 import type { Calendar, Clock, Platform, Tracer } from '../../seams/index.js';
 import type { PeerMessage } from '../../wire/index.js';
 import { commandTooLarge, type Failure, type Result, success } from '../common/failure.js';
@@ -38,6 +39,7 @@ import { DateEntries } from './date-entries.js';
 import { DateMarks } from './date-marks.js';
 import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
+import { hasRoomForLimits } from './limit-room.js';
 import { Maintenance } from './maintenance.js';
 import { checkMarkerLeases, checkMarkerRoom } from './marker-limits.js';
 import { checkMerges } from './merge-limits.js';
@@ -255,20 +257,20 @@ export class StoreDuties {
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
    * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
-   * Also responds to the check of a rate limit that is reached.
+   * Also responds to the check of a rate limit that is reached, and returns the bytes to propose instead if a check needs other keys.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
    */
-  checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
+  checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
-    if (refusal === undefined || data[0] !== SEVENTH_VERSION) return refusal;
+    if (refusal === undefined || refusal instanceof Uint8Array || data[0] !== SEVENTH_VERSION) return refusal;
     // A repeated write adds nothing, and its caller needs the first result.
     const command = commandIn(this.#owner.platform, data);
     return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;
   }
 
-  #checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined {
+  #checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const { raft } = this.#owner;
     const store = this.#owner.store();
     const change = authChangeIn(this.#owner.platform, data);
@@ -279,6 +281,15 @@ export class StoreDuties {
     const reservations = this.#reservations;
     reservations.follow(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
+    const command = cost.command && withPeriodKeys(store.keyspace, cost.command, reservations.periodAt);
+    if (command === undefined || command === cost.command) return this.#reserve(store, data, cost);
+    const moved = encodeCommand(this.#owner.platform, command);
+    return this.refusalOf(moved) ?? this.#reserve(store, moved, reservations.costOf(moved)) ?? moved;
+  }
+
+  #reserve(store: Store, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
+    const { raft } = this.#owner;
+    const reservations = this.#reservations;
     if (cost.leaseUser !== undefined) {
       const pending = reservations.grantsOf(cost.leaseUser, raft.core.log);
       const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
@@ -288,7 +299,7 @@ export class StoreDuties {
     if (reached !== undefined && this.#isCurrent(data)) return reached;
     const refusal =
       (cost.markers && this.#checkMarkers(store, cost.markers)) ??
-      (cost.slots && this.#checkSlots(store, cost.slots)) ??
+      (cost.slots && this.#checkSlots(store, cost.slots, cost.command?.author)) ??
       (cost.merges && checkMerges(store, cost.merges, reservations));
     if (refusal !== undefined) return refusal;
     const verdict = this.#quota.check(store, cost, reservations);
@@ -315,10 +326,10 @@ export class StoreDuties {
   }
 
   /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
-  #checkSlots(store: Store, puts: readonly PutOperation[]): Result<Response> | undefined {
+  #checkSlots(store: Store, puts: readonly PutOperation[], author: Author | undefined): Result<Response> | undefined {
     if (store.clusterVersion < LIGHT_KEY_LEASE_VERSION) return undefined;
     const room = this.#quota.roomOf(store, this.#reservations);
-    return puts.every((put) => hasRoomForSlot(store, put, room)) ? undefined : success(NO_SPACE);
+    return hasRoomForLimits(store, puts, room, author) ? undefined : success(NO_SPACE);
   }
 
   #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {

@@ -108,8 +108,11 @@ export interface RequestRouterOwner {
   proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
   isHolding(): boolean;
-  /** Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide that. */
-  checkQuota(data: Uint8Array): Result<Response> | 'wait' | undefined;
+  /**
+   * Leader only. Returns the refusal if a quota or a rate limit forbids the command, or `wait` if pending writes decide that. Returns the
+   * bytes to propose instead if the check of a rate limit needs other keys.
+   */
+  checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined;
   /** Calls `done` once a read of the local state would be linearizable. */
   read(done: ReadDone): void;
   requestTurn(): void;
@@ -413,26 +416,28 @@ export class RequestRouter {
     }
     // The date comes first, because the quota notes the index that the command will have.
     const undated = renews ? undefined : this.#owner.proposeDate();
-    const refusal = this.#heldBytes > 0 && !renews ? 'wait' : this.#owner.checkQuota(request.data);
-    if (refusal === 'wait') {
+    const verdict = this.#heldBytes > 0 && !renews ? 'wait' : this.#owner.checkQuota(request.data);
+    if (verdict === 'wait') {
       this.#hold(request);
       return;
     }
-    if (refusal !== undefined) {
-      if (refusal.ok && refusal.value.kind !== 'error') this.#answerIfLeading(request, refusal);
-      else request.done(refusal);
+    if (verdict !== undefined && !(verdict instanceof Uint8Array)) {
+      if (verdict.ok && verdict.value.kind !== 'error') this.#answerIfLeading(request, verdict);
+      else request.done(verdict);
       return;
     }
-    if (carriesTime(request.data)) {
-      const timeMs = this.#owner.stampMs(request.data);
+    // The request keeps its own bytes, because the next attempt may need other keys.
+    const data = verdict ?? request.data;
+    if (carriesTime(data)) {
+      const timeMs = this.#owner.stampMs(data);
       if (timeMs === undefined) {
         requests.wait(request);
         return;
       }
       // Write the leader's timestamp directly into the command. No copy is needed, because the log takes ownership of these bytes.
-      stampTime(request.data, timeMs);
+      stampTime(data, timeMs);
     }
-    const result = undated ?? raft.propose(request.data);
+    const result = undated ?? raft.propose(data);
     if (result.accepted) {
       requests.propose(result.index, request.logged(result));
       this.#owner.requestTurn();

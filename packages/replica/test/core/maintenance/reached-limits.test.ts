@@ -56,3 +56,26 @@ for (const [kind, key] of [
     assert.equal(Buffer.from(answer.result.value.value ?? []).toString(), '0');
   });
 }
+
+test('the log names the key of each period, also while the first check is not applied', () => {
+  const cluster = new VirtualCluster(3);
+  const check = (ttlMs: number): PutOperation => {
+    const update = { computation: undefined, ttlMs, tokens: 1 };
+    return putOf('quorate/limits/a/bucket', new Uint8Array(0), { lease: BigInt(ttlMs), update });
+  };
+  cluster.run(2_000);
+  const [follower] = cluster.followers;
+  assert.ok(follower);
+  const answers = [follower.execute(check(60_000)), follower.execute(check(90_000))];
+  cluster.until(() => answers.every(({ result }) => result?.ok));
+  cluster.catchUp();
+  for (const { replica } of cluster.members) {
+    const values = ['bucket', '@90000ms/bucket'].map(
+      (key) => replica?.state.store.get(`quorate/limits/a/${key}`)?.value,
+    );
+    assert.deepEqual(
+      values.map((value) => Buffer.from(value ?? []).toString()),
+      ['1/60000/0', '1/90000/0'],
+    );
+  }
+});
