@@ -10,4 +10,3 @@ export { SnapshotUnframer } from './wal/format/snapshot-stream.js';
 export { FORMER_IDENTITY_FILE, IDENTITY_FILE } from './wal/identity.js';
 export { RAFT_CODES } from './wire/codes.js';
 export { decodePeerMessage, VERSIONS, type WireMessage } from './wire/index.js';
-export { REPORT_VERSION } from './wire/reports.js';

@@ -13,16 +13,7 @@ export {
   withAuthor,
   withTicket,
 } from './codec/command.js';
-export {
-  carriesTime,
-  FIFTH_VERSION,
-  isRenewal,
-  putsWithTtl,
-  SEVENTH_VERSION,
-  SIXTH_VERSION,
-  stampTime,
-  TIME_MS_MAX,
-} from './codec/control.js';
+export { carriesTime, isRenewal, putsWithTtl, stampTime, TIME_MS_MAX } from './codec/control.js';
 export { PLAIN_PUT_HEAD, PlainPutReader } from './codec/plain-put.js';
 export { decodeResponse, encodeResponse } from './codec/response.js';
 export type { HeldHistory } from './history/held-history.js';

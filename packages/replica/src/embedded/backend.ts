@@ -36,6 +36,7 @@ import {
   type TxnOperation,
   unlessUnder,
 } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Result } from '../core/common/failure.js';
 import { resultsMaxOf } from '../core/common/options.js';
 import { invalidArgument } from '../member/arguments/kinds.js';
@@ -75,9 +76,6 @@ export interface MemberBackendOptions {
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
 type WriteOptions = CallOptions & { readonly limits?: Limits };
 type PutOptions = WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number };
-
-/** First cluster version in which a put can have a time to live. */
-const TTL_VERSION = 3;
 
 export class MemberBackend implements Backend {
   readonly clock: Clock;
@@ -224,7 +222,7 @@ export class MemberBackend implements Backend {
   /** Returns undefined if the cluster cannot give a key a time to live yet. */
   #putOf(key: Bytes, value: Bytes, options: PutOptions, returnPrevious: boolean): PutOperation | undefined {
     const { lease = NO_LEASE, ttlMs } = options;
-    if (ttlMs !== undefined && ownStoreOf(this.#door).clusterVersion < TTL_VERSION) return undefined;
+    if (ttlMs !== undefined && ownStoreOf(this.#door).clusterVersion < SINCE.putUpdates) return undefined;
     const update = ttlMs === undefined ? undefined : updateOf({ ttlMs: Math.ceil(ttlMs) }, this.#newLeaseId);
     const bytes = typeof value === 'string' ? Buffer.from(value) : value;
     return putOf(toKey('key', key), bytes, { lease, returnPrevious, ...update });

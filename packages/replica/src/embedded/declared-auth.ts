@@ -3,6 +3,7 @@
  * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { SINCE } from '@quorate/store/model/features';
 import { isPassword } from '../adapters/system/passwords.js';
 import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
@@ -12,8 +13,6 @@ import { toKey } from '../member/key-value.js';
 import { MemberAuth, rangeOf } from './member-auth.js';
 
 const RETRY_MS = 100;
-/** The first cluster version that supports authentication. */
-const AUTH_VERSION = 3;
 const TRANSIENT: ReadonlySet<string> = new Set(['no-leader', 'not-leader', 'outcome-unknown', 'timeout', 'busy']);
 
 /**
@@ -66,7 +65,7 @@ async function persist(member: BareMember, versionWaitMs: number, attempt: () =>
       else if (!TRANSIENT.has(error.code)) throw error;
       // Give up once the deadline has passed and the cluster version is still too old for authentication. Do so even after a transient
       // error such as `no-leader`: the other members may have given up and stopped, and then a quorum would never return.
-      const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < AUTH_VERSION;
+      const lacksVersion = error === refusal || (member.cluster.status().clusterVersion ?? 0) < SINCE.users;
       if (lacksVersion && performance.now() >= deadlineMs) throw refusal ?? error;
     }
     await delay(RETRY_MS);

@@ -2,7 +2,8 @@
 
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common/backoff';
-import { type Command, encodeCommand, type Response, SEVENTH_VERSION, withTicket } from '@quorate/store';
+import { type Command, encodeCommand, type Response, withTicket } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type Failure, type FailureCode, outcomeUnknown, type Result } from '../core/common/failure.js';
 import type { ReadDone } from '../core/requests/reads.js';
@@ -149,7 +150,7 @@ export class RepeatedCalls {
   }
 
   #takesTickets(door: ServedDoor): boolean {
-    return ownStoreOf(door).clusterVersion >= SEVENTH_VERSION && this.#options.hasPeers();
+    return ownStoreOf(door).clusterVersion >= SINCE.sessions && this.#options.hasPeers();
   }
 
   /** A member that has just started may not have applied the entries that add its peers and raise the cluster version. */

@@ -1,10 +1,11 @@
 /** Implements `member.cluster` over the replica. */
 import { isVoter } from '@quorate/raft';
+import { SINCE } from '@quorate/store/model/features';
 import type { ReplicaOptions } from '../core/common/options.js';
 import type { CheckStatus } from '../core/members/check-record.js';
 import type { DirectoryMember } from '../core/members/directory.js';
 import type { Replica } from '../core/replica.js';
-import { type AdminAnswer, type AdminOperation, CALLER_VERSION } from '../core/requests/admin.js';
+import { type AdminAnswer, type AdminOperation } from '../core/requests/admin.js';
 import { CheckedCluster } from './arguments/cluster.js';
 import type {
   AddByUrls,
@@ -144,9 +145,9 @@ export class MemberCluster implements Cluster {
         return;
       }
       this.#client.vouch((caller) => {
-        // A leader below CALLER_VERSION judges nobody, so the check that vouch() has just made must suffice.
+        // A leader below SINCE.membershipCallers judges nobody, so the check that vouch() has just made must suffice.
         if (!caller.ok) done(caller);
-        else if (replica.state.store.clusterVersion < CALLER_VERSION) replica.administer(operation, done);
+        else if (replica.state.store.clusterVersion < SINCE.membershipCallers) replica.administer(operation, done);
         else replica.administer({ ...operation, caller: caller.value }, done);
       });
     });

@@ -6,9 +6,6 @@
  */
 import { REPORT_CODES } from './codes.js';
 
-/** First protocol version that has these frames. */
-export const REPORT_VERSION = 5;
-
 export type ReportFrameKind = keyof typeof REPORT_CODES;
 
 export function encodeReportFrame(kind: ReportFrameKind, content: object): readonly Uint8Array[] {

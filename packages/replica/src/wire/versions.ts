@@ -3,31 +3,24 @@
  *
  * A release that changes either format raises `highest`. It also keeps supporting the previous version, so that a cluster can be upgraded
  * one member at a time. Two members use the highest version that both know. Commands use only versions that every member supports
- * (cluster-version.ts).
- *
- *     1   release 0.1.0
- *     2   release 0.2.0: hellos offer a range of versions, the cluster has a version, and revisions can be raised
- *     3   release 0.3.0: commands have an author, and there are users and roles
- *     4   release 0.4.0: changes of membership name their caller, hellos prove the join token, and leases have an owner
- *     5   release 0.5.0: the TTL of a key runs while no member does, the store checks rate limits, a frame updates a hello's marks,
- *         and members exchange reports
- *     6   release 0.6.0: backups have a timeline, revisions have dates, and members compare their states
- *     7   release 0.7.0: commands have tickets, and the store keeps the clients' sessions
+ * (cluster-version.ts). model/features.ts in @quorate/store lists what each version adds.
  *
  * To add a message, command or snapshot format that the previous release cannot read:
- * 1. Raise `highest` and the release's minor version together, and keep supporting the previous version.
+ * 1. Add the feature to that list with the next version, in a new minor release, and keep supporting the previous version.
  * 2. Send nothing newer over a connection that uses an older version.
  * 3. Before proposing a new command, ask refusalOf() in cluster-version.ts.
  *
  * The simulator's plan `rolling-upgrade` runs three releases in one cluster.
  */
+import { LATEST_CLUSTER_VERSION } from '@quorate/store/model/features';
+
 export interface Versions {
   readonly lowest: number;
   readonly highest: number;
 }
 
 /** Versions that this program supports. */
-export const VERSIONS: Versions = { lowest: 1, highest: 7 };
+export const VERSIONS: Versions = { lowest: 1, highest: LATEST_CLUSTER_VERSION };
 
 /**
  * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version

@@ -2,7 +2,8 @@
 
 import { META } from '@quorate/etcd-files/bolt-format';
 import { EMPTY_CONFIG } from '@quorate/raft';
-import { SIXTH_VERSION, Store } from '@quorate/store';
+import { Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { apply, del, put, txn } from '@quorate/testkit/common/store';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { Directory } from '../../src/core/members/directory.js';
@@ -41,7 +42,7 @@ export function change(store: Store, random: (bound: number) => number): void {
 
 export function sampleState(seed: number, changes: number): StateMachine {
   const store = new Store(nodePlatform);
-  store.raiseClusterVersion(SIXTH_VERSION);
+  store.raiseClusterVersion(SINCE.revisionDates);
   const random = randomOf(seed);
   for (const operation of [
     { change: 'add-role', role: 'app' },

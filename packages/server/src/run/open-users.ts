@@ -1,6 +1,6 @@
 /** Sets up a server's authentication, rate limits and audit log. */
 import type { Member } from '@quorate/replica';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { AuditLog } from '../auth/audit.js';
 import { callerOptions } from '../auth/caller-options.js';
 import { Callers, NO_RIGHTS } from '../auth/callers.js';
@@ -26,7 +26,7 @@ export async function openUsers(
 ): Promise<ServerUsers> {
   // Members of releases before cluster version 6 cannot check a bcrypt hash.
   const bcryptCost = (): number | undefined =>
-    (member()?.cluster.status().clusterVersion ?? 0) >= SIXTH_VERSION ? cost : undefined;
+    (member()?.cluster.status().clusterVersion ?? 0) >= SINCE.bcryptHashes ? cost : undefined;
   const options = { ...(await callerOptions(config)), isAuthRequired: declaresRoot(config), bcryptCost };
   const callers = new Callers(
     () => member()?.door.rights() ?? NO_RIGHTS,

@@ -1,16 +1,15 @@
 /** Warns if users protect the client port while anybody can take part in the cluster through the peer port. */
 import type { Member } from '@quorate/replica';
+import { SINCE } from '@quorate/store/model/features';
 import type { Config } from '../config/settings.js';
 import type { Log } from './log.js';
 import type { PortSecurity } from './open-tls.js';
 
-/** The first cluster version whose members prove the join token. */
-const PROOF_VERSION = 4;
-
 export function warnIfPeerPortIsOpen(member: Member, config: Config, { members }: PortSecurity, log: Log): void {
-  const { joinToken, joinTokenProof, clusterVersionMax = PROOF_VERSION } = config;
+  const { joinToken, joinTokenProof, clusterVersionMax = SINCE.joinTokenProof } = config;
   const hasCertificates = members?.requiresCertificate === true && members.options.plain !== 'allowed';
-  const hasToken = joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= PROOF_VERSION;
+  const hasToken =
+    joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= SINCE.joinTokenProof;
   if (config.debug || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
   const advice =
     'give the members certificates with a CA, or a join token that they must prove (docs/operating/security.md)';

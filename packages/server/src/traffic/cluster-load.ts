@@ -2,7 +2,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import type { Load, LoadAmounts, LoadRequest, LoadRow, Reports } from '@quorate/replica/serving';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { addTo, LoadTable, noLoad } from './load-table.js';
 import { MEASUREMENTS_MAX, ROWS_REPORTED } from './measurements.js';
 
@@ -32,7 +32,7 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
   const { id: self, members } = reports.status();
   const others = members
     .map((one) => one.id)
-    .filter((one) => (reports.versionWith(one) ?? 0) >= SIXTH_VERSION && one !== self);
+    .filter((one) => (reports.versionWith(one) ?? 0) >= SINCE.trafficReports && one !== self);
   const results = new Map<number, Load | undefined>();
   /** Returns the other members that were asked. */
   const askAll = (load: LoadRequest): readonly number[] => {
@@ -58,7 +58,7 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
     total: rounded(total),
     members: members.map(({ id: member, name }) => {
       const load = results.get(member);
-      const version = member === self ? SIXTH_VERSION : reports.versionWith(member);
+      const version = member === self ? SINCE.trafficReports : reports.versionWith(member);
       return load === undefined ? { name, problem: problemOf(version) } : { name, ...rounded(load.total) };
     }),
     callers: merged(({ callers }) => callers).map(({ name, ...amounts }) => {
@@ -94,8 +94,8 @@ function collect(
 
 function problemOf(version: number | undefined): string {
   if (version === undefined) return 'is not connected';
-  if (version < SIXTH_VERSION)
-    return `needs cluster version ${SIXTH_VERSION}: upgrade it, and remove QUORATE_CLUSTER_VERSION_MAX`;
+  if (version < SINCE.trafficReports)
+    return `needs cluster version ${SINCE.trafficReports}: upgrade it, and remove QUORATE_CLUSTER_VERSION_MAX`;
   return `gave no result: it hangs, is embedded in an application, or runs ${MEASUREMENTS_MAX} measurements already`;
 }
 

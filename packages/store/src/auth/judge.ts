@@ -19,6 +19,7 @@ import {
   SYSTEM,
   type User,
 } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import {
   type Command,
   checksLimit,
@@ -30,7 +31,7 @@ import {
 } from '../model/types.js';
 import { type ClusterPermission, clusterPermissionOf } from './cluster-permissions.js';
 import { COSTLY_CHARS, LeaseVerdicts } from './lease-verdicts.js';
-import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt, RECIPE_KEYS_VERSION } from './recipe-keys.js';
+import { hasOnlyMarkers, holdsForOwners, mayHaveMarkers, mirrorsAt } from './recipe-keys.js';
 import { type Permitted, Unions } from './unions.js';
 
 /** A request that needs authorization but is not a store operation. */
@@ -239,7 +240,7 @@ export class Judge {
   }
 
   get #knowsRecipes(): boolean {
-    return this.#clusterVersion() >= RECIPE_KEYS_VERSION;
+    return this.#clusterVersion() >= SINCE.recipePermissions;
   }
 
   #coversLease(ranges: Permitted, lease: LeaseId): boolean {

@@ -9,19 +9,15 @@
  */
 import { MARKERS } from '../keyspace/marker-account.js';
 import { LIMITS_PREFIX } from '../keyspace/slots.js';
+import { SINCE } from '../model/features.js';
 import type { Key, KeyRange } from '../model/types.js';
-
-/** The first cluster version at which the records of recipes inherit permissions. */
-export const RECIPE_KEYS_VERSION = 4;
-/** The first cluster version at which the records of queues inherit permissions. */
-const QUEUE_KEYS_VERSION = 5;
 
 const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
 const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
 
 /** Returns the prefixes below which a record belongs to the rest of its key. */
 export function mirrorsAt(clusterVersion: number): readonly Key[] {
-  return clusterVersion < QUEUE_KEYS_VERSION ? FIRST_MIRRORS : MIRRORS;
+  return clusterVersion < SINCE.queuePermissions ? FIRST_MIRRORS : MIRRORS;
 }
 
 /** Whether the keys in `range` are records of one recipe, and `holds` for all ranges to which they belong. */

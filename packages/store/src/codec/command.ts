@@ -22,21 +22,18 @@ import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { isTicket } from '@quorate/proto/tickets';
 import { asCodecError, ByteWriter, FieldReader, StoreCodecError, StoreVersionError } from '../bytes/bytes.js';
 import { type AuthChange, type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
+import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Command, type Ticket, usesReserve, type WriteLimits } from '../model/types.js';
 import { authorBytesMax, changeBytesMax, readAuthor, readChange, writeAuthor, writeChange } from './auth.js';
 import {
   COMMAND_FORMAT_VERSION,
   controlBytesMax,
-  FIFTH_VERSION,
   isControl,
   isControlKind,
   LIMITS,
   readControl,
   readTime,
-  SEVENTH_VERSION,
-  SIXTH_VERSION,
-  THIRD_VERSION,
   TIMED,
   writeControl,
   writeTime,
@@ -45,10 +42,6 @@ import { extentOf, operationBytesMax, readCommandOperation, readFlags, takes, wr
 
 const KIND_RAISE_REVISION = 11;
 const KIND_AUTH = 12;
-/** The format version that added the `raise-revision` operation. */
-const SECOND_VERSION = 2;
-/** The format version that added the change `rotate-key`. */
-const FOURTH_VERSION = 4;
 
 // Flags of a command of version 3 or later. codec/control.ts has the others.
 export const AUTHOR = 2;
@@ -64,14 +57,16 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 const TICKET_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author, ticket }: Command): number {
-  if (ticket !== undefined || takes('tokens', operation)) return SEVENTH_VERSION;
-  if (usesReserve(operation)) return FIFTH_VERSION;
-  if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SIXTH_VERSION;
-  if (operation.kind === 'auth') return operation.change === 'rotate-key' ? FOURTH_VERSION : THIRD_VERSION;
-  if (operation.kind === 'lease-expire' && operation.date !== undefined) return FIFTH_VERSION;
-  if (takes('slots', operation)) return FIFTH_VERSION;
-  if (author !== undefined || extentOf(operation) !== 'plain') return THIRD_VERSION;
-  return operation.kind === 'raise-revision' ? SECOND_VERSION : COMMAND_FORMAT_VERSION;
+  if (ticket !== undefined) return SINCE.sessions;
+  if (takes('tokens', operation)) return SINCE.tokenBuckets;
+  if (usesReserve(operation)) return SINCE.quotaReserve;
+  if (operation.kind === 'auth' && operation.change === 'grant-cluster-permission') return SINCE.clusterPermissions;
+  if (operation.kind === 'auth') return operation.change === 'rotate-key' ? SINCE.keyRotation : SINCE.users;
+  if (operation.kind === 'lease-expire' && operation.date !== undefined) return SINCE.dateMarks;
+  if (takes('slots', operation)) return SINCE.slidingWindows;
+  if (author !== undefined) return SINCE.users;
+  if (extentOf(operation) !== 'plain') return SINCE.putUpdates;
+  return operation.kind === 'raise-revision' ? SINCE.raiseRevision : COMMAND_FORMAT_VERSION;
 }
 
 /**
@@ -137,7 +132,7 @@ export function withTicket(platform: Platform, command: Uint8Array, ticket: Tick
   writer.raw(command);
   writeTicket(writer, ticket);
   const numbered = writer.finish();
-  numbered[0] = SEVENTH_VERSION;
+  numbered[0] = SINCE.sessions;
   numbered[1] = (command[1] ?? 0) | TICKET;
   return numbered;
 }
@@ -167,7 +162,7 @@ function readLimits(reader: FieldReader): WriteLimits {
 
 /** Returns the change of users or roles in an encoded command, if any. Other commands are recognized without being decoded. */
 export function authChangeIn(platform: Platform, data: Uint8Array): AuthChange | undefined {
-  const mayBeChange = data[0] === THIRD_VERSION || data[0] === SIXTH_VERSION || data[0] === SEVENTH_VERSION;
+  const mayBeChange = data[0] === SINCE.users || data[0] === SINCE.clusterPermissions || data[0] === SINCE.sessions;
   if (!mayBeChange || data[COMMAND_HEAD_BYTES] !== KIND_AUTH) return undefined;
   const operation = commandIn(platform, data)?.operation;
   return operation?.kind === 'auth' ? operation : undefined;
@@ -197,7 +192,7 @@ export function withAuthor(platform: Platform, command: Uint8Array, author: Auth
   const authored = platform.allocate(command.length + suffix.length);
   authored.set(command);
   authored.set(suffix, command.length);
-  authored[0] = Math.max(THIRD_VERSION, command[0] ?? 0);
+  authored[0] = Math.max(SINCE.users, command[0] ?? 0);
   authored[1] = ((command[1] ?? 0) & (LIMITS | TIMED | RESERVE | TICKET)) | (author === SYSTEM ? BY_SYSTEM : AUTHOR);
   return authored;
 }
@@ -239,7 +234,7 @@ function readOperation(reader: FieldReader): Command['operation'] {
 export function decodeCommand(platform: Platform, bytes: Uint8Array): Command {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const version = reader.byte();
-  if (version < COMMAND_FORMAT_VERSION || version > SEVENTH_VERSION)
+  if (version < COMMAND_FORMAT_VERSION || version > LATEST_CLUSTER_VERSION)
     throw new StoreVersionError('a command of version', version);
   const flags = readFlags(reader, LIMITS | AUTHOR | BY_SYSTEM | TIMED | RESERVE | TICKET);
   const timeMs = (flags & TIMED) === 0 ? undefined : readTime(reader);

@@ -14,6 +14,7 @@
 
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
 import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
+import { SINCE } from '../model/features.js';
 import type { Alarm, AlarmKind, AlarmOperation, Command, DateMark, LeaseId, LeaseOperation } from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
@@ -27,14 +28,6 @@ const KIND_LEASE_REVOKE = 9;
 const KIND_ALARM = 10;
 const KIND_DATED_EXPIRE = 13;
 
-/** The format version that added authors, changes of users and roles, and puts with a computed value or a TTL (PutUpdate). */
-export const THIRD_VERSION = 3;
-/** The format version that added dates (DateMark) and puts that take a slot of a rate limit. */
-export const FIFTH_VERSION = 5;
-/** The cluster version that added the timeline of backups, the dates of revisions and the checks between members. */
-export const SIXTH_VERSION = 6;
-/** The format version that added tickets, and the cluster version that added client sessions. */
-export const SEVENTH_VERSION = 7;
 /** Flag in a command: write limits are present. */
 export const LIMITS = 1;
 /** Flag in a command of version 3 or later: a cluster timestamp is present, because one of the command's puts has a TTL. */
@@ -68,7 +61,7 @@ export function putsWithTtl(data: Uint8Array): boolean {
 
 /** Entries of version 6 have no timestamp, and their second byte need not be flags. */
 function mayBeTimed(data: Uint8Array): boolean {
-  return data[0] === THIRD_VERSION || data[0] === FIFTH_VERSION || data[0] === SEVENTH_VERSION;
+  return data[0] === SINCE.putUpdates || data[0] === SINCE.slidingWindows || data[0] === SINCE.sessions;
 }
 
 /** Whether stampTime() would write a time into the command. */

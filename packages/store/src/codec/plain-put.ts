@@ -5,10 +5,11 @@
 import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
 import { isTicket } from '@quorate/proto/tickets';
 import { type Author, type NamedAuthor, SYSTEM } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Command, NO_LEASE, type PutOperation, type PutUpdate, type Ticket } from '../model/types.js';
 import { AUTHOR, BY_SYSTEM, TICKET } from './command.js';
-import { COMMAND_FORMAT_VERSION, isTime, SEVENTH_VERSION, THIRD_VERSION, TIMED } from './control.js';
+import { COMMAND_FORMAT_VERSION, isTime, TIMED } from './control.js';
 import { KIND_PUT, LEASE, RETURN_PREVIOUS, UPDATE } from './operation.js';
 
 /**
@@ -119,7 +120,7 @@ function versionWith(flags: number): number {
   if (flags === 0) return COMMAND_FORMAT_VERSION;
   const by = flags & ~(TIMED | TICKET);
   if (by !== 0 && by !== AUTHOR && by !== BY_SYSTEM) return -1;
-  return (flags & TICKET) === 0 ? THIRD_VERSION : SEVENTH_VERSION;
+  return (flags & TICKET) === 0 ? SINCE.users : SINCE.sessions;
 }
 
 /** Returns the length of the key in a put command that has no options, or a negative number for any other command. */

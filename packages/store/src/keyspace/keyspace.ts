@@ -4,12 +4,13 @@
  */
 
 import { compareBytes } from '../bytes/bytes.js';
+import { SINCE } from '../model/features.js';
 import { BURY_WORK_BYTES, DELETE_WORK_BYTES, PERMISSION_WORK_BYTES } from '../model/options.js';
 import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
-import { Leases, LIGHT_KEY_LEASE_VERSION } from './leases.js';
+import { Leases } from './leases.js';
 import { MARKERS } from './marker-account.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
@@ -320,7 +321,7 @@ export class Keyspace {
   /** See Store.streamBytes. */
   get streamBytes(): number {
     const bytes = Math.max(this.slabs.liveBytes, this.bytes - this.tree.liveCount * OBJECT_BYTES);
-    return this.leases.bytesAt(LIGHT_KEY_LEASE_VERSION) + Math.max(0, bytes - this.pins.bytes);
+    return this.leases.bytesAt(SINCE.lightKeyLeases) + Math.max(0, bytes - this.pins.bytes);
   }
 
   /** A long key is returned as the store's own string, so that whoever keeps it does not keep a request's copy. */

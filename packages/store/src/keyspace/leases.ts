@@ -13,6 +13,7 @@
  * keyspace.ts reports every change.
  */
 import { assert } from '@quorate/common/assert';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import type { Key, KeyRange, LeaseId, LeaseInfo } from '../model/types.js';
 import { NO_LEASE } from '../model/types.js';
@@ -34,8 +35,6 @@ import { SortedKeys } from './sorted-keys.js';
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
 /** Maximum number of leases that count (Leases.countedAt()). */
 export const LEASES_MAX = 1_000_000;
-/** First cluster version in which only the quota limits key leases, and a packed lease is charged PACKED_LEASE_BYTES. */
-export const LIGHT_KEY_LEASE_VERSION = 7;
 
 /** Estimated memory per lease that is not packed and per key attached to it, in bytes. */
 export const LEASE_OVERHEAD_BYTES = 384;
@@ -117,7 +116,7 @@ export class Leases {
 
   /** Returns the number of leases that count towards LEASES_MAX. */
   countedAt(clusterVersion: number): number {
-    return clusterVersion < LIGHT_KEY_LEASE_VERSION ? this.size : this.#granted.size;
+    return clusterVersion < SINCE.lightKeyLeases ? this.size : this.#granted.size;
   }
 
   /** Returns the bytes that are charged to the quota. Earlier cluster versions charge what their releases, which pack nothing, need. */
@@ -127,7 +126,7 @@ export class Leases {
 
   /** Like bytesAt(), for the JavaScript heap. */
   heapBytesAt(clusterVersion: number): number {
-    const shortBytes = clusterVersion < LIGHT_KEY_LEASE_VERSION ? this.#packed.shortBytes : 0;
+    const shortBytes = clusterVersion < SINCE.lightKeyLeases ? this.#packed.shortBytes : 0;
     return this.#charge(clusterVersion, PACKED_LEASE_HEAP_BYTES) + this.#sets.copiedBytes + shortBytes;
   }
 
@@ -135,7 +134,7 @@ export class Leases {
     const { count, keys } = this.#sets;
     const bytes = count * LEASE_OVERHEAD_BYTES + keys * ATTACHMENT_OVERHEAD_BYTES;
     const packed = this.size - count;
-    if (clusterVersion >= LIGHT_KEY_LEASE_VERSION) return bytes + packed * packedLeaseBytes;
+    if (clusterVersion >= SINCE.lightKeyLeases) return bytes + packed * packedLeaseBytes;
     return bytes + packed * LEASE_OVERHEAD_BYTES + this.#packed.keys * ATTACHMENT_OVERHEAD_BYTES;
   }
 

@@ -7,13 +7,14 @@ import { KEY_OVERHEAD_BYTES, Keyspace, VERSION_OVERHEAD_BYTES } from '../keyspac
 import { RECORD_MORE } from '../keyspace/record.js';
 import { TreeBuilder } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { INITIAL_CLUSTER_VERSION } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
 import { NO_DATE } from '../write/control.js';
 import { NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { NO_SESSIONS } from '../write/sessions.js';
 import { RevisionIndexBuilder } from './revision-index-builder.js';
-import { FIRST_CLUSTER_VERSION, type StateHeader } from './snapshot.js';
+import { type StateHeader } from './snapshot.js';
 import { type PlainEntry, StateReader, type StateSink, type VersionItem } from './state-reader.js';
 
 export interface LoadedState extends StateHeader {
@@ -25,7 +26,7 @@ export interface LoadedState extends StateHeader {
 
 /** The state of a new store. */
 export const EMPTY_STATE: StateHeader = {
-  clusterVersion: FIRST_CLUSTER_VERSION,
+  clusterVersion: INITIAL_CLUSTER_VERSION,
   timeMs: 0,
   date: NO_DATE,
   alarms: [],

@@ -28,47 +28,37 @@ import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
-import {
-  alarmsBytesMax,
-  DATE_BYTES_MAX,
-  FIFTH_VERSION,
-  SEVENTH_VERSION,
-  SIXTH_VERSION,
-  writeAlarms,
-  writeDate,
-} from '../codec/control.js';
+import { alarmsBytesMax, DATE_BYTES_MAX, writeAlarms, writeDate } from '../codec/control.js';
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import type { Reader } from '../keyspace/readers.js';
 import { RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE, RecordReader } from '../keyspace/record.js';
 import { Node } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { type AuthState, NO_AUTH } from '../model/auth-types.js';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
-import { type ControlState, LEASE_USER_VERSION } from '../write/control.js';
+import { type ControlState } from '../write/control.js';
 import { type DateEntries, encodeDates } from '../write/revision-dates.js';
 import type { FrozenState } from './frozen-state.js';
 import { type OrderedVersions, orderVersions } from './version-order.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
-/** Snapshot format for the initial cluster version. Release 0.1.0 reads no other format. */
-export const FIRST_SNAPSHOT_FORMAT = 2;
-/** Format of cluster version 2. */
-export const SECOND_SNAPSHOT_FORMAT = 3;
-/** Format of cluster version 3. It adds users, roles, and lease TTLs in milliseconds. */
-export const THIRD_SNAPSHOT_FORMAT = 4;
-/** Format of cluster version 4. It adds the user of a lease. */
-export const FOURTH_SNAPSHOT_FORMAT = 5;
-/** Format of cluster version 5. It adds the date. */
-export const FIFTH_SNAPSHOT_FORMAT = 6;
-/** Format of cluster version 6. It adds the dates of revisions. */
-export const SIXTH_SNAPSHOT_FORMAT = 7;
-/** Format for cluster version 7 and later. It adds the clients' sessions. */
-export const SNAPSHOT_FORMAT = 8;
-/** The initial cluster version. */
-export const FIRST_CLUSTER_VERSION = 1;
-const THIRD_CLUSTER_VERSION = 3;
+/** The number of each format, by what it adds to the one before. A store writes the latest format that its cluster version allows. */
+export const SNAPSHOT_FORMATS = {
+  /** Release 0.1.0 reads no other format. */
+  initial: 2,
+  clusterVersion: 3,
+  /** This format also adds lease TTLs in milliseconds. */
+  users: 4,
+  leaseUsers: 5,
+  dateMarks: 6,
+  revisionDates: 7,
+  sessions: 8,
+} as const;
+/** The latest format. */
+export const SNAPSHOT_FORMAT: number = SNAPSHOT_FORMATS.sessions;
 export const CRC_BYTES = 4;
 const HEADER_BYTES_MAX = SNAPSHOT_MAGIC.length + 1 + 5 * VARINT_BYTES_MAX + DATE_BYTES_MAX;
 /** Maximum size of a lease, without the name of its user. */
@@ -216,29 +206,29 @@ export function encodeStateHeader(
   authState: AuthState,
   authors: ControlState['authors'],
 ): Uint8Array {
-  const isThird = header.clusterVersion >= THIRD_CLUSTER_VERSION || authState !== NO_AUTH;
-  const auth = isThird ? encodeAuthState(platform, authState) : undefined;
+  const hasUsers = header.clusterVersion >= SINCE.users || authState !== NO_AUTH;
+  const auth = hasUsers ? encodeAuthState(platform, authState) : undefined;
   let authBytes = auth === undefined ? 0 : 2 * VARINT_BYTES_MAX + auth.length;
   for (const { bytes } of authors) authBytes += VARINT_BYTES_MAX + bytes.length;
-  const dates = header.clusterVersion >= SIXTH_VERSION ? encodeDates(platform, header.revisionDates) : undefined;
-  const sessions = header.clusterVersion >= SEVENTH_VERSION ? header.sessions : undefined;
+  const dates = header.clusterVersion >= SINCE.revisionDates ? encodeDates(platform, header.revisionDates) : undefined;
+  const sessions = header.clusterVersion >= SINCE.sessions ? header.sessions : undefined;
   const lastBytes = 2 * VARINT_BYTES_MAX + (dates?.length ?? 0) + (sessions?.length ?? 0);
   const writer = new ByteWriter(platform, HEADER_BYTES_MAX + alarmsBytesMax(header.alarms) + authBytes + lastBytes);
   for (const byte of SNAPSHOT_MAGIC) writer.byte(byte);
-  if (auth === undefined && header.clusterVersion === FIRST_CLUSTER_VERSION) {
-    writer.byte(FIRST_SNAPSHOT_FORMAT);
+  if (auth === undefined && header.clusterVersion === INITIAL_CLUSTER_VERSION) {
+    writer.byte(SNAPSHOT_FORMATS.initial);
   } else {
-    if (sessions !== undefined) writer.byte(SNAPSHOT_FORMAT);
-    else if (dates !== undefined) writer.byte(SIXTH_SNAPSHOT_FORMAT);
-    else if (header.clusterVersion >= FIFTH_VERSION) writer.byte(FIFTH_SNAPSHOT_FORMAT);
-    else if (header.clusterVersion >= LEASE_USER_VERSION) writer.byte(FOURTH_SNAPSHOT_FORMAT);
-    else writer.byte(auth === undefined ? SECOND_SNAPSHOT_FORMAT : THIRD_SNAPSHOT_FORMAT);
+    if (sessions !== undefined) writer.byte(SNAPSHOT_FORMATS.sessions);
+    else if (dates !== undefined) writer.byte(SNAPSHOT_FORMATS.revisionDates);
+    else if (header.clusterVersion >= SINCE.dateMarks) writer.byte(SNAPSHOT_FORMATS.dateMarks);
+    else if (header.clusterVersion >= SINCE.leaseUsers) writer.byte(SNAPSHOT_FORMATS.leaseUsers);
+    else writer.byte(auth === undefined ? SNAPSHOT_FORMATS.clusterVersion : SNAPSHOT_FORMATS.users);
     writer.varint(header.clusterVersion);
   }
   writer.varint(header.revision);
   writer.varint(header.compactRevision);
   writer.varint(header.timeMs);
-  if (header.clusterVersion >= FIFTH_VERSION) writeDate(writer, header.date);
+  if (header.clusterVersion >= SINCE.dateMarks) writeDate(writer, header.date);
   writeAlarms(writer, header.alarms);
   writer.varint(header.leases);
   if (auth !== undefined) {

@@ -10,35 +10,16 @@ import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readPermissions } from '../codec/auth.js';
-import {
-  FIFTH_VERSION,
-  isTime,
-  readAlarm,
-  readDate,
-  SEVENTH_VERSION,
-  SIXTH_VERSION,
-  SKIPPED_MS_MAX,
-} from '../codec/control.js';
-import { LEASE_TTL_SECONDS_MAX, LEASES_MAX, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
+import { isTime, readAlarm, readDate, SKIPPED_MS_MAX } from '../codec/control.js';
+import { LEASE_TTL_SECONDS_MAX, LEASES_MAX } from '../keyspace/leases.js';
 import { RECORD_LEASE, RECORD_MORE, RECORD_ORDER, RECORD_TOMBSTONE } from '../keyspace/record.js';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import { type Alarm, type Key, type LeaseId, type LeaseInfo, NO_LEASE } from '../model/types.js';
-import { ALARMS_MAX, compareAlarms, LEASE_USER_VERSION, NO_DATE, renewalSlackMs } from '../write/control.js';
+import { ALARMS_MAX, compareAlarms, NO_DATE, renewalSlackMs } from '../write/control.js';
 import { decodeDates, NO_DATE_ENTRIES } from '../write/revision-dates.js';
 import { NO_SESSIONS, Sessions } from '../write/sessions.js';
-import {
-  CRC_BYTES,
-  FIFTH_SNAPSHOT_FORMAT,
-  FIRST_CLUSTER_VERSION,
-  FIRST_SNAPSHOT_FORMAT,
-  FOURTH_SNAPSHOT_FORMAT,
-  SECOND_SNAPSHOT_FORMAT,
-  SIXTH_SNAPSHOT_FORMAT,
-  SNAPSHOT_FORMAT,
-  SNAPSHOT_MAGIC,
-  type StateHeader,
-  THIRD_SNAPSHOT_FORMAT,
-} from './snapshot.js';
+import { CRC_BYTES, SNAPSHOT_FORMAT, SNAPSHOT_FORMATS, SNAPSHOT_MAGIC, type StateHeader } from './snapshot.js';
 
 /** One version of a key. */
 export interface VersionItem {
@@ -262,16 +243,16 @@ export class StateReader {
     }
     const format = reader.byte();
     if (format > SNAPSHOT_FORMAT) throw new StoreVersionError('a snapshot of format', format);
-    if (format < FIRST_SNAPSHOT_FORMAT) {
-      throw new StoreCodecError(`snapshot format ${format}, the first one is ${FIRST_SNAPSHOT_FORMAT}`);
+    if (format < SNAPSHOT_FORMATS.initial) {
+      throw new StoreCodecError(`snapshot format ${format}, the first one is ${SNAPSHOT_FORMATS.initial}`);
     }
-    const clusterVersion = format === FIRST_SNAPSHOT_FORMAT ? FIRST_CLUSTER_VERSION : reader.varint();
+    const clusterVersion = format === SNAPSHOT_FORMATS.initial ? INITIAL_CLUSTER_VERSION : reader.varint();
     const isTooEarly =
-      (format === SECOND_SNAPSHOT_FORMAT && clusterVersion <= FIRST_CLUSTER_VERSION) ||
-      (format === FOURTH_SNAPSHOT_FORMAT && clusterVersion < LEASE_USER_VERSION) ||
-      (format === FIFTH_SNAPSHOT_FORMAT && clusterVersion < FIFTH_VERSION) ||
-      (format === SIXTH_SNAPSHOT_FORMAT && clusterVersion < SIXTH_VERSION) ||
-      (format === SNAPSHOT_FORMAT && clusterVersion < SEVENTH_VERSION);
+      (format === SNAPSHOT_FORMATS.clusterVersion && clusterVersion <= INITIAL_CLUSTER_VERSION) ||
+      (format === SNAPSHOT_FORMATS.leaseUsers && clusterVersion < SINCE.leaseUsers) ||
+      (format === SNAPSHOT_FORMATS.dateMarks && clusterVersion < SINCE.dateMarks) ||
+      (format === SNAPSHOT_FORMATS.revisionDates && clusterVersion < SINCE.revisionDates) ||
+      (format === SNAPSHOT_FORMATS.sessions && clusterVersion < SINCE.sessions);
     if (isTooEarly) {
       throw new StoreCodecError(`cluster version ${clusterVersion} in a snapshot of format ${format}`);
     }
@@ -281,20 +262,24 @@ export class StateReader {
       throw new StoreCodecError(`revision ${revision}, compacted at ${compactRevision}`);
     }
     const timeMs = reader.varint();
-    const date = format >= FIFTH_SNAPSHOT_FORMAT ? readDate(reader) : NO_DATE;
+    const date = format >= SNAPSHOT_FORMATS.dateMarks ? readDate(reader) : NO_DATE;
     const alarmCount = reader.varint();
     if (alarmCount > ALARMS_MAX) throw new StoreCodecError(`${alarmCount} alarms`);
     const alarms = reader.items(alarmCount, readAlarm);
     const leases = reader.varint();
-    const rights = format >= THIRD_SNAPSHOT_FORMAT ? readPermissions(reader, revision) : undefined;
+    const rights = format >= SNAPSHOT_FORMATS.users ? readPermissions(reader, revision) : undefined;
     const revisionDates =
-      format >= SIXTH_SNAPSHOT_FORMAT ? decodeDates(this.#platform, reader.bytes(), revision) : NO_DATE_ENTRIES;
+      format >= SNAPSHOT_FORMATS.revisionDates
+        ? decodeDates(this.#platform, reader.bytes(), revision)
+        : NO_DATE_ENTRIES;
     const sessions =
-      format === SNAPSHOT_FORMAT ? Sessions.decode(this.#platform, reader.bytes()).encode(this.#platform) : NO_SESSIONS;
+      format === SNAPSHOT_FORMATS.sessions
+        ? Sessions.decode(this.#platform, reader.bytes()).encode(this.#platform)
+        : NO_SESSIONS;
     const isOrdered = alarms.every(
       (alarm, index) => index === 0 || compareAlarms(alarms[index - 1] as Alarm, alarm) < 0,
     );
-    const hasTooMany = clusterVersion < LIGHT_KEY_LEASE_VERSION && leases > LEASES_MAX;
+    const hasTooMany = clusterVersion < SINCE.lightKeyLeases && leases > LEASES_MAX;
     if (!isTime(timeMs) || date.skippedMs > SKIPPED_MS_MAX || !isOrdered || hasTooMany) {
       throw new StoreCodecError(`time ${timeMs}, alarms out of order, or ${leases} leases`);
     }
@@ -315,7 +300,7 @@ export class StateReader {
     const wholeSeconds = reader.varint();
     const exactMs = wholeSeconds === 0 ? reader.varint() : 0;
     const user =
-      wholeSeconds === 0 && exactMs === 0 && this.#format >= FOURTH_SNAPSHOT_FORMAT ? reader.latin1() : undefined;
+      wholeSeconds === 0 && exactMs === 0 && this.#format >= SNAPSHOT_FORMATS.leaseUsers ? reader.latin1() : undefined;
     const ttlMs = exactMs + 1000 * (user === undefined ? wholeSeconds : reader.varint());
     const ttlSeconds = Math.ceil(ttlMs / 1000);
     const deadlineMs = reader.varint();

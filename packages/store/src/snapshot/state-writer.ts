@@ -1,7 +1,6 @@
 /** Writes a snapshot stream (snapshot.ts) from data that is in no store. The writer checks nothing: a StateReader does. */
 import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeInt64, writeVarint } from '@quorate/common/integers';
-import { SIXTH_VERSION } from '../codec/control.js';
 import {
   RECORD_HEADER_BYTES_MAX,
   RECORD_MORE,
@@ -10,6 +9,7 @@ import {
   writeRecord,
 } from '../keyspace/record.js';
 import type { AuthState } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import type { Key, KeyValue, LeaseId } from '../model/types.js';
 import { EMPTY_STATE } from './loader.js';
@@ -41,7 +41,7 @@ export class StateWriter {
 
   /** Begins a state whose time is 0. */
   header(header: Pick<StateHeader, 'revision' | 'compactRevision' | 'leases'>, auth: AuthState): void {
-    const whole = { ...EMPTY_STATE, clusterVersion: SIXTH_VERSION, ...header };
+    const whole = { ...EMPTY_STATE, clusterVersion: SINCE.revisionDates, ...header };
     this.copy(encodeStateHeader(this.#platform, whole, auth, []));
   }
 

@@ -18,11 +18,12 @@
 import type { Authors } from '../auth/authors.js';
 import type { Rights } from '../auth/permissions.js';
 import { unreachable } from '../bytes/bytes.js';
-import { type ControlOperation, FIFTH_VERSION, SKIPPED_MS_MAX } from '../codec/control.js';
+import { type ControlOperation, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { FrozenGrants } from '../keyspace/lease-rows.js';
 import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import {
   type Alarm,
@@ -46,12 +47,6 @@ export const ALARMS_MAX = 1024;
 
 /** A renewal extends a lease by slightly more than its TTL. This is the maximum extra time, in milliseconds. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
-/** First cluster version in which a renewal grants extra time on top of the TTL. */
-const RENEWAL_SLACK_VERSION = 3;
-/** First cluster version in which a lease records its user. */
-export const LEASE_USER_VERSION = 4;
-/** First cluster version in which an expiry ends an abandoned lease before its deadline. */
-const ABANDONED_LEASE_VERSION = 4;
 
 /** The date of a store that has applied no DateMark. */
 export const NO_DATE: DateMark = { epochMs: 0, skippedMs: 0 };
@@ -144,7 +139,7 @@ export class Control {
 
   /** Ignores the mark below cluster version 5, whose snapshots have no room for it. */
   mark({ epochMs, skippedMs }: DateMark): void {
-    if (this.clusterVersion < FIFTH_VERSION) return;
+    if (this.clusterVersion < SINCE.dateMarks) return;
     this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
   }
 
@@ -183,7 +178,7 @@ export class Control {
     if (this.leases.countedAt(this.clusterVersion) >= LEASES_MAX) return 'no-space';
     const ttlSeconds = Math.max(1, operation.ttlSeconds);
     const info = { lease, ttlSeconds, deadlineMs: this.timeMs + 1000 * ttlSeconds };
-    const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= LEASE_USER_VERSION;
+    const isNamed = author !== undefined && author !== SYSTEM && this.clusterVersion >= SINCE.leaseUsers;
     this.leases.grant(isNamed ? { ...info, user: author.user } : info);
     return info;
   }
@@ -191,7 +186,7 @@ export class Control {
   renew(lease: LeaseId): LeaseInfo | StoreErrorCode {
     const before = this.leases.get(lease);
     if (before === undefined) return 'lease-not-found';
-    const slackMs = this.clusterVersion < RENEWAL_SLACK_VERSION ? 0 : renewalSlackMs(before.ttlSeconds);
+    const slackMs = this.clusterVersion < SINCE.renewalSlack ? 0 : renewalSlackMs(before.ttlSeconds);
     const info = { ...before, deadlineMs: this.#timeOf(before) + (before.ttlMs ?? 1000 * before.ttlSeconds) + slackMs };
     this.leases.renew(info);
     return info;
@@ -199,7 +194,7 @@ export class Control {
 
   /** Returns up to `max` leases of keys with a TTL whose keys a range deletion has removed. An expiry ends these leases at any time. */
   abandoned(max: number): LeaseId[] {
-    return this.clusterVersion < ABANDONED_LEASE_VERSION ? [] : this.leases.abandoned(max);
+    return this.clusterVersion < SINCE.abandonedLeases ? [] : this.leases.abandoned(max);
   }
 
   /** Whether the lease exists, and either its deadline has passed or it is abandoned. */
@@ -207,7 +202,7 @@ export class Control {
     const info = this.leases.get(lease);
     if (info === undefined) return false;
     if (info.deadlineMs <= this.#timeOf(info)) return true;
-    const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= ABANDONED_LEASE_VERSION;
+    const mayBeAbandoned = info.ttlMs !== undefined && this.clusterVersion >= SINCE.abandonedLeases;
     return mayBeAbandoned && !keyspace.holdsLiveKey(lease);
   }
 

@@ -14,10 +14,11 @@
 import { commandIn } from '../codec/command.js';
 import { barePutKeyBytes, barePutKeyStartsWith, PlainPutReader } from '../codec/plain-put.js';
 import { PACKED_BYTES_MAX } from '../keyspace/key-table.js';
-import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES, LIGHT_KEY_LEASE_VERSION } from '../keyspace/leases.js';
+import { ATTACHMENT_OVERHEAD_BYTES, LEASE_OVERHEAD_BYTES } from '../keyspace/leases.js';
 import { MARKERS, type MarkerUse, markerUseOf } from '../keyspace/marker-account.js';
 import { isSlot, LIMITS_PREFIX, SLOT_BYTES } from '../keyspace/slots.js';
 import { type NamedAuthor, SYSTEM } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import {
   type Command,
@@ -136,7 +137,7 @@ export function costOf(platform: Platform, data: Uint8Array, presentBytes: Prese
 function addOperation(cost: Cost, operation: Operation, presentBytes: PresentBytes, clusterVersion: number): void {
   if (operation.kind === 'put') {
     addPut(cost, operation, presentBytes);
-    if (clusterVersion >= LIGHT_KEY_LEASE_VERSION) addPromotion(cost, operation);
+    if (clusterVersion >= SINCE.lightKeyLeases) addPromotion(cost, operation);
   }
   if (operation.kind !== 'txn') return;
   const [success, failure] = [new Cost(), new Cost()];

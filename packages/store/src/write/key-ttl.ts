@@ -1,7 +1,8 @@
 /** Grants and renews the lease that implements a key's time to live. */
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { LEASES_MAX, LIGHT_KEY_LEASE_VERSION, lastingMs } from '../keyspace/leases.js';
+import { LEASES_MAX, lastingMs } from '../keyspace/leases.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
+import { SINCE } from '../model/features.js';
 import {
   type Key,
   type LeaseId,
@@ -26,7 +27,7 @@ export function grantRefusal(
   clusterVersion: number,
 ): StoreErrorCode | undefined {
   if (leases.has(lease)) return 'lease-exists';
-  return clusterVersion < LIGHT_KEY_LEASE_VERSION && leases.size + grants > LEASES_MAX ? 'no-space' : undefined;
+  return clusterVersion < SINCE.lightKeyLeases && leases.size + grants > LEASES_MAX ? 'no-space' : undefined;
 }
 
 /**

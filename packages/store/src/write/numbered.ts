@@ -1,6 +1,7 @@
 /** Applies a command that has a ticket, unless its session has a result under that number. */
-import { isControl, SEVENTH_VERSION } from '../codec/control.js';
+import { isControl } from '../codec/control.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
+import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
 import type { Command, Response, Ticket } from '../model/types.js';
 import type { Applied } from './applied.js';
@@ -63,7 +64,7 @@ export class NumberedCommands {
   /** Ends the idle sessions. Call this after each date entry of the log. */
   expire(): void {
     // Earlier snapshots have no room for the sessions' date.
-    if (this.#control.clusterVersion >= SEVENTH_VERSION) this.sessions.expire(this.#nowMs);
+    if (this.#control.clusterVersion >= SINCE.sessions) this.sessions.expire(this.#nowMs);
   }
 
   /** A raised revision leaves the store without dates for a moment. */

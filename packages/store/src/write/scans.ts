@@ -4,13 +4,12 @@
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { mayKeepIndex, slotRange } from '../keyspace/slots.js';
+import { SINCE } from '../model/features.js';
 import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 
 /** So many keys take about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
 export const SCANNED_KEYS_MAX = 1_000_000;
-/** First cluster version in which applying a transaction checks that limit. */
-const SCAN_LIMIT_VERSION = 7;
 /** A live key may lie among 63 deleted ones. More scans than this are charged for that, because the writes just before them may arrange it. */
 const MANY_SCANS = 128;
 const SPARSE_WEIGHT = 8;
@@ -77,7 +76,7 @@ function unindexedKeys(operation: Operation, keyspace: Keyspace): number {
 
 /** Only live keys count here, because members differ in the deleted keys that they still hold. */
 export function scansTooMuch(operation: Operation, keyspace: Keyspace, clusterVersion: number): boolean {
-  if (clusterVersion < SCAN_LIMIT_VERSION) return false;
+  if (clusterVersion < SINCE.scanLimit) return false;
   if (unindexedKeys(operation, keyspace) > UNINDEXED_KEYS_MAX) return true;
   if (operation.kind !== 'txn') return false;
   const { tree, versions } = keyspace;

@@ -17,6 +17,7 @@
 import type { ByteReader } from '@quorate/common/byte-reader';
 import { readU32 } from '@quorate/common/integers';
 import type { Platform } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { ReplaceRequest } from '../../core/members/replacement.js';
 import type { Channel } from '../../seams/network.js';
@@ -42,10 +43,6 @@ export interface Hello {
   readonly marks?: readonly DirectoryMark[];
 }
 
-/** First protocol version whose hello lists data directories. */
-const MARKS_VERSION = 4;
-/** First protocol version in which marks have `listedAt`, and a frame can update them. */
-export const MARKS_FRAME_VERSION = 5;
 /** Maximum number of marks in a hello, whose size is limited. */
 export const HELLO_MARKS_MAX = 9;
 
@@ -131,7 +128,7 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
   writer.varint(hello.to);
   writer.u8(CHANNELS.indexOf(hello.channel));
   writer.shortString(hello.address, ADDRESS_CHARS_MAX);
-  if (hello.speaks.highest >= MARKS_VERSION)
+  if (hello.speaks.highest >= SINCE.directoryMarks)
     writeMarks(writer, hello.marks?.slice(0, HELLO_MARKS_MAX) ?? [], hello.speaks.highest);
   return envelope(platform, 'hello', writer.take());
 }
@@ -157,7 +154,7 @@ export function decodeHello(
   const channel = CHANNELS[reader.byte()];
   if (channel === undefined) throw new WireError('no such channel');
   const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
-  const marks = speaks.highest >= MARKS_VERSION ? readMarks(reader, speaks.highest) : [];
+  const marks = speaks.highest >= SINCE.directoryMarks ? readMarks(reader, speaks.highest) : [];
   endOf(reader, speaks);
   return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
@@ -168,13 +165,13 @@ function writeMarks(writer: ByteWriter, marks: readonly DirectoryMark[], version
     writer.varint(id);
     writer.u32(mark);
   }
-  if (version >= MARKS_FRAME_VERSION) for (const { listedAt = 0 } of marks) writer.varint(listedAt);
+  if (version >= SINCE.directoryMarkUpdates) for (const { listedAt = 0 } of marks) writer.varint(listedAt);
 }
 
 function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[] {
   const length = reader.count(5, 'data directories');
   const marks = Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
-  if (version < MARKS_FRAME_VERSION || reader.remaining === 0) return marks;
+  if (version < SINCE.directoryMarkUpdates || reader.remaining === 0) return marks;
   return marks.map(({ id, mark }) => {
     const listedAt = reader.varint();
     return listedAt === 0 ? { id, mark } : { id, mark, listedAt };
@@ -185,7 +182,7 @@ function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[
 export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
   const writer = new ByteWriter(platform);
   writer.u8(MARKS_CODE);
-  writeMarks(writer, marks, MARKS_FRAME_VERSION);
+  writeMarks(writer, marks, SINCE.directoryMarkUpdates);
   return writer.take();
 }
 
@@ -193,7 +190,7 @@ export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMa
 export function decodeMarksFrame(frame: Uint8Array): readonly DirectoryMark[] | undefined {
   if (frame[0] !== MARKS_CODE) return undefined;
   const reader = frameReader(frame.subarray(1));
-  const marks = readMarks(reader, MARKS_FRAME_VERSION);
+  const marks = readMarks(reader, SINCE.directoryMarkUpdates);
   reader.finish();
   return marks;
 }

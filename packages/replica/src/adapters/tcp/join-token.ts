@@ -7,10 +7,9 @@
  */
 import { createHmac, timingSafeEqual } from 'node:crypto';
 import type { Socket } from 'node:net';
+import { SINCE } from '@quorate/store/model/features';
 import { RareReports } from '../system/rare-reports.js';
 
-/** The first protocol version whose handshake proves the token. */
-export const PROOF_VERSION = 4;
 export const PROOF_BYTES = 32;
 
 export type Prover = 'dialler' | 'acceptor';
@@ -27,7 +26,7 @@ export interface JoinTokenOptions {
 
 export class JoinToken {
   /** Returns the cluster version. A member that has no state yet makes no exception for old releases. */
-  clusterVersion: () => number = () => PROOF_VERSION;
+  clusterVersion: () => number = () => SINCE.joinTokenProof;
   readonly #options: JoinTokenOptions;
   /** Ids of the dialled members whose last response came from an old release. */
   readonly #oldPeers = new Set<number>();
@@ -39,7 +38,7 @@ export class JoinToken {
 
   /** Whether this member challenges the caller on a connection. A verified certificate proves more than the token does. */
   challenges(socket: Socket): boolean {
-    return this.#options.versionMax >= PROOF_VERSION && !('authorized' in socket && socket.authorized === true);
+    return this.#options.versionMax >= SINCE.joinTokenProof && !('authorized' in socket && socket.authorized === true);
   }
 
   /** Whether this member ends a connection whose other side gives no proof, or a wrong one. */
@@ -49,7 +48,7 @@ export class JoinToken {
 
   /** Whether the cluster may still have members of an old release. */
   get mayHaveOldPeers(): boolean {
-    return this.clusterVersion() < PROOF_VERSION;
+    return this.clusterVersion() < SINCE.joinTokenProof;
   }
 
   /** Whether a caller of an old release is served. */

@@ -25,6 +25,7 @@
 import type { Socket } from 'node:net';
 import { backoffMs } from '@quorate/api/common/backoff';
 import type { Platform } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel, PeerAddress } from '../../seams/network.js';
 import type { RandomStream } from '../../seams/random.js';
@@ -33,15 +34,8 @@ import { commonVersion, describeMismatch, nextOffer, type Versions } from '../..
 import { forget, later } from '../system/timers.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
-import {
-  type Answer,
-  decodeAnswer,
-  encodeMarksFrame,
-  HELLO_MARKS_MAX,
-  MARKS_FRAME_VERSION,
-  type RefusalReason,
-} from './handshake.js';
-import { type JoinToken, PROOF_VERSION } from './join-token.js';
+import { type Answer, decodeAnswer, encodeMarksFrame, HELLO_MARKS_MAX, type RefusalReason } from './handshake.js';
+import { type JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
 import { DiallingHandshake } from './proof.js';
 
@@ -281,11 +275,11 @@ export class TcpLink {
     this.#state = 'open';
     this.#version = commonVersion(this.#offer, speaks);
     this.#isExcused = isExcused;
-    this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= MARKS_FRAME_VERSION;
+    this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= SINCE.directoryMarkUpdates;
     this.#sweepsSilent = 1;
     this.#sweepsIdle = 0;
     const { trace, peer, channel, token } = this.#options;
-    token?.notePeer(peer.id, speaks.highest < PROOF_VERSION);
+    token?.notePeer(peer.id, speaks.highest < SINCE.joinTokenProof);
     trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
     this.flush();
   }

@@ -13,10 +13,11 @@
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { WireError } from '../../wire/error.js';
 import type { Versions } from '../../wire/versions.js';
 import { encodeAnswer, envelope, type HandshakeMessage, HandshakeReader, offerOf } from './handshake.js';
-import { type JoinToken, PROOF_BYTES, PROOF_VERSION } from './join-token.js';
+import { type JoinToken, PROOF_BYTES } from './join-token.js';
 
 const NONCE_BYTES = 16;
 const NOTHING: Uint8Array = new Uint8Array(0);
@@ -88,7 +89,7 @@ export class DiallingHandshake {
     const { socket, token } = this.#end;
     if (this.#isConfirmed || token?.demandsProof(socket) !== true) return false;
     // A view does not show its sender's version.
-    const isOld = side === 'view' || offerOf(body).highest < PROOF_VERSION;
+    const isOld = side === 'view' || offerOf(body).highest < SINCE.joinTokenProof;
     if (isOld && token.mayHaveOldPeers) return true;
     throw refusal(this.#end, isOld && side === 'answer' ? TOO_OLD : NO_TOKEN);
   }
@@ -121,7 +122,7 @@ export class AcceptingHandshake {
     }
     if (message.side === 'hello') {
       if (this.#versions === undefined) return { ...message, isExcused: true };
-      if (offerOf(message.body).highest < PROOF_VERSION) return this.#old(token, message, this.#versions);
+      if (offerOf(message.body).highest < SINCE.joinTokenProof) return this.#old(token, message, this.#versions);
     }
     // A query does not show its sender's version, and an old release would not understand a challenge.
     if (message.side === 'query' && token.admitsOldCallers) return { ...message, isExcused: true };
@@ -150,7 +151,7 @@ export class AcceptingHandshake {
     if (!isExcused || token.admitsOldCallers) return { ...hello, isExcused };
     // During an upgrade, an old member may call before it has answered this one. It gets no refusal, so that it dials again soon.
     if (token.mayHaveOldPeers) throw new WireError(TOO_OLD);
-    const speaks = { ...versions, lowest: PROOF_VERSION };
+    const speaks = { ...versions, lowest: SINCE.joinTokenProof };
     socket.write(encodeAnswer(platform, { speaks, from: 0, refusal: 'version' }));
     throw refusal(this.#end, TOO_OLD);
   }

@@ -11,7 +11,7 @@
  * A member that the result lists as differing is shut off (quarantine.ts).
  */
 import { type Entry, type MemberId, NO_MEMBER } from '@quorate/raft';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Tracer } from '../../seams/index.js';
 import type { CheckMessage, HashMessage, Origin, PeerMessage } from '../../wire/index.js';
 import { type Failure, failureToCatchUp, noLeader, type Result, success } from '../common/failure.js';
@@ -224,7 +224,7 @@ export class Checks {
   }
 
   #requestStartCheck(): void {
-    if (this.#owner.raft.leader === NO_MEMBER || this.#owner.state().store.clusterVersion < SIXTH_VERSION) return;
+    if (this.#owner.raft.leader === NO_MEMBER || this.#owner.state().store.clusterVersion < SINCE.memberChecks) return;
     this.#isStartCheckDue = false;
     this.request((result) => {
       this.#isStartCheckDue = !result.ok && !this.isInDoubt;

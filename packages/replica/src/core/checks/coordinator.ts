@@ -4,7 +4,8 @@
  * A round lives in the leader's memory and ends with its term. A check entry alone therefore decides nothing, however often it is replayed.
  */
 import { configMembers, isVoter, type MemberId, type Raft } from '@quorate/raft';
-import { encodeCommand, SIXTH_VERSION, SYSTEM } from '@quorate/store';
+import { encodeCommand, SYSTEM } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Calendar, Clock, Platform } from '../../seams/index.js';
 import type { HashMessage, PeerMessage } from '../../wire/index.js';
 import type { ReplicaOptions } from '../common/options.js';
@@ -106,7 +107,7 @@ export class Coordinator {
     const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
     this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#isComplete);
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
-    if (!isLeader || state.store.clusterVersion < SIXTH_VERSION) return;
+    if (!isLeader || state.store.clusterVersion < SINCE.memberChecks) return;
     if (this.#round !== undefined) this.#continue(this.#round, state);
     else if (!isAlone(state) && (this.#wantedAfter >= Math.max(0, lastIndex) || this.#isDue(state))) this.#begin(1);
   }
@@ -132,7 +133,7 @@ export class Coordinator {
   }
 
   #isConnected(id: MemberId): boolean {
-    return id === this.#options.memberId || (this.#owner.peers.versionOf(id) ?? 0) >= SIXTH_VERSION;
+    return id === this.#options.memberId || (this.#owner.peers.versionOf(id) ?? 0) >= SINCE.memberChecks;
   }
 
   #begin(attempt: number): void {

@@ -5,7 +5,7 @@
  * The gate never costs a majority: it opens at once if the cluster cannot commit without the members that wait for a snapshot.
  */
 import { configMembers, type MemberId, majorityOf, type Raft } from '@quorate/raft';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { ReplicaOptions } from '../common/options.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
@@ -53,7 +53,7 @@ export class CopyGate {
 
   /** Whether the leader may send its state to `to` now. Raft asks again at each heartbeat. */
   admits(to: MemberId): boolean {
-    if (this.#owner.state().store.clusterVersion < SIXTH_VERSION) return true;
+    if (this.#owner.state().store.clusterVersion < SINCE.memberChecks) return true;
     const afterIndex = this.#needy.get(to)?.afterIndex ?? this.#owner.raft.lastIndex;
     const isHeld = this.#canCompareWithout(to) && !this.#hasPassed(afterIndex);
     this.#needy.set(to, { afterIndex, isHeld });

@@ -12,12 +12,13 @@
  * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
  */
 import { configMembers, type MemberId, type Raft } from '@quorate/raft';
-import { FIFTH_VERSION, SEVENTH_VERSION, type Store } from '@quorate/store';
+import { type Store } from '@quorate/store';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { Tracer } from '../../seams/index.js';
 import { VERSIONS, type Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { ReplicaOptions } from '../common/options.js';
-import { encodeRaise, FIRST_VERSION, outgrown, versionOf } from '../state/command-version.js';
+import { encodeRaise, outgrown, versionOf } from '../state/command-version.js';
 
 export interface ClusterVersionOwner {
   readonly raft: Pick<Raft, 'config' | 'propose'>;
@@ -63,7 +64,8 @@ export class ClusterVersion {
     const reached = this.#owner.store().clusterVersion;
     if (needed <= reached || needed > this.#versionMax) return false;
     // Clients have a fallback for commands of versions 5 and 7, so a member that restarts during an upgrade must not delay these commands.
-    if ((needed === FIFTH_VERSION || needed === SEVENTH_VERSION) && reached > FIRST_VERSION) return false;
+    if ((needed === SINCE.slidingWindows || needed === SINCE.sessions) && reached > INITIAL_CLUSTER_VERSION)
+      return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 
@@ -104,7 +106,7 @@ export class ClusterVersion {
   }
 
   #knownToAll(): number {
-    const versions = this.#others().map((member) => this.#owner.versionOf(member) ?? FIRST_VERSION);
+    const versions = this.#others().map((member) => this.#owner.versionOf(member) ?? INITIAL_CLUSTER_VERSION);
     return Math.min(this.#versionMax, ...versions);
   }
 
@@ -112,6 +114,8 @@ export class ClusterVersion {
   #others(): readonly MemberId[] {
     const owner = this.#owner;
     const others = configMembers(owner.raft.config).filter((member) => member !== this.#self);
-    return owner.store().clusterVersion === FIRST_VERSION ? others.filter((one) => owner.hasStarted(one)) : others;
+    return owner.store().clusterVersion === INITIAL_CLUSTER_VERSION
+      ? others.filter((one) => owner.hasStarted(one))
+      : others;
   }
 }

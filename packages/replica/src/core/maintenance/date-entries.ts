@@ -5,7 +5,8 @@
  * committed without its date, however the leader ends. An idle cluster writes none.
  */
 import type { ProposeResult, Raft } from '@quorate/raft';
-import { SIXTH_VERSION, type Store } from '@quorate/store';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Calendar } from '../../seams/index.js';
 import { encodeDate, raisedTo } from '../state/command-version.js';
 
@@ -61,10 +62,10 @@ export class DateEntries {
     const { log } = raft.core;
     this.#term = raft.term;
     this.#second = undefined;
-    this.#isAllowed = this.#owner.store().clusterVersion >= SIXTH_VERSION;
+    this.#isAllowed = this.#owner.store().clusterVersion >= SINCE.revisionDates;
     for (let index = log.lastIndex; !this.#isAllowed && index > log.applied; index--) {
       const { type, data } = log.entry(index);
-      this.#isAllowed = type === 'normal' && (raisedTo(data) ?? 0) >= SIXTH_VERSION;
+      this.#isAllowed = type === 'normal' && (raisedTo(data) ?? 0) >= SINCE.revisionDates;
     }
   }
 }

@@ -16,7 +16,8 @@
  * A date that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended, as its uptime proves.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { type DateMark, FIFTH_VERSION, type Store } from '@quorate/store';
+import { type DateMark, type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Calendar, Clock } from '../../seams/index.js';
 import type { DateMessage } from '../../wire/index.js';
 import { TIME_MARK_MS } from '../common/limits.js';
@@ -81,7 +82,7 @@ export class DateMarks {
     const askedMs = Math.floor(owner.clock.nowMs());
     const isRecent =
       this.#askedMs !== undefined && askedMs - this.#askedMs < TIME_MARK_MS && this.#asked === owner.config();
-    if (isRecent || owner.store().clusterVersion < FIFTH_VERSION) return;
+    if (isRecent || owner.store().clusterVersion < SINCE.dateMarks) return;
     this.#askedMs = askedMs;
     this.#asked = owner.config();
     this.#hasNewOffsets = true;
@@ -108,7 +109,7 @@ export class DateMarks {
   mark(term: number): boolean {
     const { clock, calendar, time } = this.#owner;
     const store = this.#owner.store();
-    if (store.clusterVersion < FIFTH_VERSION) return true;
+    if (store.clusterVersion < SINCE.dateMarks) return true;
     const marked = this.#marked?.term === term ? this.#marked : undefined;
     const beforeMs = clock.nowMs();
     const dateMs = calendar.dateMs();

@@ -6,7 +6,7 @@
  */
 import { type ErrorResponse, type LeaseId, putOf, ROOT, type Store } from '@quorate/store';
 import { MARKERS, type MarkerUse } from '@quorate/store/keyspace/marker-account';
-import { LEASE_USER_VERSION } from '@quorate/store/write/control';
+import { SINCE } from '@quorate/store/model/features';
 import type { MarkerPuts } from '@quorate/store/write/cost';
 import { type Failure, failure, type Result, success } from '../common/failure.js';
 
@@ -34,7 +34,7 @@ export function checkMarkerLeases(
   for (const { lease, update, ignoreValue } of puts) {
     if (lease === 0n || update !== undefined || ignoreValue) return MUST_END;
     const info = store.lease(lease);
-    const isOwn = info?.user === author.user || store.clusterVersion < LEASE_USER_VERSION;
+    const isOwn = info?.user === author.user || store.clusterVersion < SINCE.leaseUsers;
     if (info === undefined || !isOwn) return NO_OWN_LEASE;
     if (info.ttlSeconds > TTL_SECONDS_MAX || mayGrowLong(lease)) return MUST_END;
   }

@@ -15,11 +15,10 @@ import {
   type PutOperation,
   putsWithTtl,
   type Response,
-  SEVENTH_VERSION,
   type Store,
   SYSTEM,
 } from '@quorate/store';
-import { LIGHT_KEY_LEASE_VERSION } from '@quorate/store/keyspace/leases';
+import { SINCE } from '@quorate/store/model/features';
 import type { Cost, MarkerPuts } from '@quorate/store/write/cost';
 import { limitReached } from '@quorate/store/write/limit-check';
 import { withPeriodKeys } from '@quorate/store/write/limit-periods';
@@ -264,7 +263,7 @@ export class StoreDuties {
    */
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
-    if (refusal === undefined || refusal instanceof Uint8Array || data[0] !== SEVENTH_VERSION) return refusal;
+    if (refusal === undefined || refusal instanceof Uint8Array || data[0] !== SINCE.sessions) return refusal;
     // A repeated write adds nothing, and its caller needs the first result.
     const command = commandIn(this.#owner.platform, data);
     return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;
@@ -327,7 +326,7 @@ export class StoreDuties {
 
   /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
   #checkSlots(store: Store, puts: readonly PutOperation[], author: Author | undefined): Result<Response> | undefined {
-    if (store.clusterVersion < LIGHT_KEY_LEASE_VERSION) return undefined;
+    if (store.clusterVersion < SINCE.lightKeyLeases) return undefined;
     const room = this.#quota.roomOf(store, this.#reservations);
     return hasRoomForLimits(store, puts, room, author) ? undefined : success(NO_SPACE);
   }

@@ -7,7 +7,7 @@
  * The last byte of a check entry asks for the origin of each state. Release 0.6.0 neither writes nor reads that byte.
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { type Check, hasShape, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
 
 /** `equal`: compared, and the same. `different`: compared, and not the same. `not-checked`: not compared. */
@@ -72,7 +72,7 @@ export const CHECK_STATUS: Shape<CheckStatus> = {
 };
 
 export function encodeCheck(): Uint8Array {
-  return Uint8Array.of(SIXTH_VERSION, KIND_CHECK, WITH_ORIGINS);
+  return Uint8Array.of(SINCE.memberChecks, KIND_CHECK, WITH_ORIGINS);
 }
 
 export function asksForOrigins(checkEntry: Uint8Array): boolean {
@@ -82,14 +82,14 @@ export function asksForOrigins(checkEntry: Uint8Array): boolean {
 export function encodeCheckResult(record: CheckRecord): Uint8Array {
   const json = new TextEncoder().encode(JSON.stringify(record));
   const data = new Uint8Array(2 + json.length);
-  data.set([SIXTH_VERSION, KIND_RESULT]);
+  data.set([SINCE.memberChecks, KIND_RESULT]);
   data.set(json, 2);
   return data;
 }
 
 /** Tells which of a check's two entries `data` is. Returns undefined for any other entry. */
 export function checkEntryKind(data: Uint8Array): 'check' | 'result' | undefined {
-  if (data[0] !== SIXTH_VERSION) return undefined;
+  if (data[0] !== SINCE.memberChecks) return undefined;
   if (data[1] === KIND_CHECK) return 'check';
   return data[1] === KIND_RESULT ? 'result' : undefined;
 }

@@ -7,6 +7,7 @@
  * Removed ids are kept forever, so that a removed member is refused if it restarts from its old data directory [B12] [B35].
  */
 import { type ConfigChange, type ConfigState, configMembers, type MemberId } from '@quorate/raft';
+import { SINCE } from '@quorate/store/model/features';
 import {
   areTexts,
   type Check,
@@ -135,11 +136,8 @@ interface DirectoryRecord {
   readonly origin?: OriginStamp | undefined;
 }
 
-/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below BARRING_VERSION. */
+/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below SINCE.barredMembers. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
-
-/** First cluster version in which a removal can bar the member from rejoining. */
-const BARRING_VERSION = 4;
 
 export interface Removal {
   /** True if the member may not rejoin by itself. */
@@ -151,7 +149,7 @@ export interface Removal {
 
 /** Encodes the `context` of a configuration change that removes a member. */
 export function removalContext(removal: Removal, clusterVersion: number): Uint8Array {
-  if (removal.barred && clusterVersion >= BARRING_VERSION) return new TextEncoder().encode(JSON.stringify(removal));
+  if (removal.barred && clusterVersion >= SINCE.barredMembers) return new TextEncoder().encode(JSON.stringify(removal));
   return removal.severed ? SEVERED_CONTEXT : new Uint8Array(0);
 }
 

@@ -2,7 +2,7 @@
  * A cluster remembers each `--force-new-cluster`. The forced member cannot know which writes the others have committed without it, so
  * its history from the last commit until the force may not be the one that clients saw.
  */
-import { SEVENTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { hasShape, isInteger, type Shape } from '../common/json-shape.js';
 
 /** The forced member's knowledge at its start. */
@@ -42,6 +42,6 @@ export function withForce(forces: readonly Force[], forcing: Forcing, index: num
 
 /** Returns the forces that snapshots hold. All members must write the same bytes, so an earlier force lasts only while its entry is replayed. */
 export function storedForces(forces: readonly Force[]): readonly Force[] | undefined {
-  const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SEVENTH_VERSION);
+  const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SINCE.forceRecords);
   return stored.length === 0 ? undefined : stored;
 }

@@ -15,7 +15,8 @@
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
-import { SIXTH_VERSION, type Store } from '@quorate/store';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Tracer } from '../../seams/index.js';
 import type { PriorityMessage } from '../../wire/index.js';
 import { CAUGHT_UP_ENTRIES, PRIORITY_DEFAULT } from '../common/limits.js';
@@ -89,7 +90,7 @@ export class Priorities {
     const { priority } = this.#options;
     const isDefault = priority === PRIORITY_DEFAULT;
     const { clusterVersion } = this.#owner.state().store;
-    if (clusterVersion < SIXTH_VERSION) {
+    if (clusterVersion < SINCE.priorities) {
       if (!isDefault && this.#round === this.#steadyRounds) trace.event('priority-waits', { priority, clusterVersion });
     } else if (raft.role === 'leader') {
       this.#beginRound();
@@ -160,7 +161,7 @@ export class Priorities {
   #report(to: MemberId): void {
     const { raft } = this.#owner;
     const { appliedIndex, store } = this.#owner.state();
-    if (store.clusterVersion < SIXTH_VERSION) return;
+    if (store.clusterVersion < SINCE.priorities) return;
     const isWilling = !this.#owner.isStopping() && !raft.core.diskHangs && this.#nowTick >= this.#restUntilTick;
     const index = Math.min(appliedIndex, raft.persistedIndex);
     this.#owner.send(to, { kind: 'priority', priority: this.#options.priority, isWilling, index });

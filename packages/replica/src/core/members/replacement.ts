@@ -5,7 +5,8 @@
  * The other members must commit that change by themselves, which proves that they are a healthy majority.
  */
 import { isVoter, type MemberId } from '@quorate/raft';
-import { SIXTH_VERSION, type Store } from '@quorate/store';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
 import { type AddPlan, type ClusterView, planJoining } from './membership.js';
@@ -19,8 +20,8 @@ export interface ReplaceRequest {
 
 /** The refusal of a cluster that may have members which do not know the request. */
 export function tooOldToReplace(clusterVersion: number): Failure | undefined {
-  if (clusterVersion >= SIXTH_VERSION) return undefined;
-  const message = `a repair needs cluster version ${SIXTH_VERSION}, and the cluster is at ${clusterVersion}`;
+  if (clusterVersion >= SINCE.repair) return undefined;
+  const message = `a repair needs cluster version ${SINCE.repair}, and the cluster is at ${clusterVersion}`;
   return failure('invalid-argument', 'invalid', message);
 }
 

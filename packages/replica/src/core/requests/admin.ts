@@ -19,9 +19,6 @@ export interface NeededRevisions {
   readonly pausedRevision?: number | undefined;
 }
 
-/** First cluster version in which a membership request names its caller. */
-export const CALLER_VERSION = 4;
-
 export type AdminOperation = AdminTask & {
   /**
    * The client on whose behalf a member asks, with the auth revision at which that member judged the client. An anonymous client has an

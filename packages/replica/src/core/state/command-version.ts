@@ -3,19 +3,16 @@
  * version is in maintenance/cluster-version.ts.
  */
 import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
-import { SIXTH_VERSION } from '@quorate/store';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { Versions } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { checkEntryKind } from '../members/check-record.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
 
-/** The version of a newly created cluster. Address updates and a new leader's empty entry require only this version. */
-export const FIRST_VERSION = 1;
-
-/** Returns the cluster version required to apply a normal entry. */
+/** Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need only the initial one. */
 export function versionOf(data: Uint8Array): number {
-  const first = data[0] ?? FIRST_VERSION;
-  return first === PUBLICATION_TAG ? FIRST_VERSION : first;
+  const first = data[0] ?? INITIAL_CLUSTER_VERSION;
+  return first === PUBLICATION_TAG ? INITIAL_CLUSTER_VERSION : first;
 }
 
 export function encodeRaise(version: number): Uint8Array {
@@ -25,7 +22,7 @@ export function encodeRaise(version: number): Uint8Array {
 /** Returns the target version of a cluster upgrade entry, or undefined for any other entry. */
 export function raisedTo(data: Uint8Array): number | undefined {
   const version = versionOf(data);
-  return data.length === 1 && version > FIRST_VERSION ? version : undefined;
+  return data.length === 1 && version > INITIAL_CLUSTER_VERSION ? version : undefined;
 }
 
 /** Second byte of a date entry (maintenance/date-entries.ts). No command has these flags. */
@@ -35,14 +32,14 @@ const DATE_OFFSET = 2;
 /** Encodes a date entry: version u8 | DATE_TAG | seconds since 1970 varint. */
 export function encodeDate(second: number): Uint8Array {
   const data = new Uint8Array(DATE_OFFSET + varintBytes(second));
-  data.set([SIXTH_VERSION, DATE_TAG]);
+  data.set([SINCE.revisionDates, DATE_TAG]);
   writeVarint(data, DATE_OFFSET, second);
   return data;
 }
 
 /** Returns the second in a date entry, or undefined for any other entry. */
 export function dateIn(data: Uint8Array): number | undefined {
-  if (data[0] !== SIXTH_VERSION || data[1] !== DATE_TAG) return undefined;
+  if (data[0] !== SINCE.revisionDates || data[1] !== DATE_TAG) return undefined;
   const second = readVarint(data, DATE_OFFSET, data.length);
   return second < 0 ? undefined : second;
 }

@@ -3,8 +3,9 @@
  * and no client's credentials. Nothing is computed until somebody asks.
  */
 import type { WatchHub } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { Clock, Network } from '../../seams/index.js';
-import { encodeReportFrame, REPORT_VERSION, type ReportFrameKind } from '../../wire/reports.js';
+import { encodeReportFrame, type ReportFrameKind } from '../../wire/reports.js';
 import type { MemberMetrics, MemberStatus } from '../interface/api.js';
 import type { Journal } from './journal.js';
 import type { LogProgress } from './log-progress.js';
@@ -130,7 +131,7 @@ export class Reports {
   }
 
   #send(to: number, kind: ReportFrameKind, content: () => object): boolean {
-    if ((this.versionWith(to) ?? 0) < REPORT_VERSION) return false;
+    if ((this.versionWith(to) ?? 0) < SINCE.reports) return false;
     this.#sources.network?.send(to, 'control', encodeReportFrame(kind, content()));
     return true;
   }

@@ -5,9 +5,8 @@
  * All of this runs beside the replica's main loop, on timers and promises. The main loop never waits for it.
  */
 import { type MemberId, NO_MEMBER } from '@quorate/raft';
-import { SIXTH_VERSION } from '@quorate/store';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { Driver } from '../../core/driver.js';
-import { FIRST_VERSION } from '../../core/state/command-version.js';
 import type { Timer } from '../../seams/index.js';
 import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
 import { encodeReportFrame } from '../../wire/reports.js';
@@ -262,14 +261,15 @@ export class ContinuousBackup {
     const { raft, state, peers } = this.#context.replica;
     if (raft.role !== 'leader' || this.#mayUpload) return false;
     return (
-      raft.lastIndex > state.appliedIndex || (peers.length === 0 && this.#options.clusterVersionMax >= SIXTH_VERSION)
+      raft.lastIndex > state.appliedIndex ||
+      (peers.length === 0 && this.#options.clusterVersionMax >= SINCE.continuousBackup)
     );
   }
 
   /** A leader has applied all entries of earlier leaders only once it has applied one of its own. */
   get #mayUpload(): boolean {
     const { appliedTerm, store } = this.#context.replica.state;
-    return this.#term !== undefined && appliedTerm >= this.#term && store.clusterVersion >= SIXTH_VERSION;
+    return this.#term !== undefined && appliedTerm >= this.#term && store.clusterVersion >= SINCE.continuousBackup;
   }
 
   #currentUploader(): Uploader {
@@ -309,10 +309,10 @@ export class ContinuousBackup {
     const { state, raft } = replica;
     const isSilent = clock.nowMs() - this.#heardMs > SILENT_PERIODS_MAX * limits.progressMs;
     const { clusterVersion } = state.store;
-    if (clusterVersion < SIXTH_VERSION) {
-      const problem = `backups need cluster version ${SIXTH_VERSION}, and the cluster is at ${clusterVersion}: upgrade all members, and remove a limit on the version`;
+    if (clusterVersion < SINCE.continuousBackup) {
+      const problem = `backups need cluster version ${SINCE.continuousBackup}, and the cluster is at ${clusterVersion}: upgrade all members, and remove a limit on the version`;
       // A new cluster raises its version within moments.
-      return isSilent || clusterVersion > FIRST_VERSION ? { state: 'waiting', problem } : undefined;
+      return isSilent || clusterVersion > INITIAL_CLUSTER_VERSION ? { state: 'waiting', problem } : undefined;
     }
     const leader = state.directory.get(raft.leader)?.name;
     if (leader === undefined || this.#term !== undefined) return undefined;

@@ -3,7 +3,7 @@
  * another S3 server. Uploads succeed there too, but the operator would look for them in vain.
  */
 import { holdsUpload, isFinished, listFulls, orFault, type Timeline, type Upload } from '@quorate/archive';
-import { SEVENTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { encodePublication } from '../../core/members/directory.js';
 import type { LeaderContext, MemberContext } from './context.js';
 
@@ -82,7 +82,7 @@ export class Destination {
     if (generation === undefined) return;
     const { directory, store } = replica.state;
     const isKnown = directory.places.some((one) => one.url === url && one.generation === generation);
-    if (!isKnown && store.clusterVersion >= SEVENTH_VERSION)
+    if (!isKnown && store.clusterVersion >= SINCE.backupGenerations)
       this.#context.propose(encodePublication({ id: 0, place: { url, generation } }));
     await lastSeen?.write({ generation });
   }

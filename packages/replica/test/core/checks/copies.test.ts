@@ -1,7 +1,7 @@
 /** A state that came in a snapshot is no witness for its source, and a leader is compared before it sends one [V5] [V6]. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
 import { DiskError } from '../../../src/seams/index.js';
@@ -276,7 +276,7 @@ test('a leader of release 0.6.0 gets no origins, and no hash from a fresh copy',
     if (message.kind === 'hash') heard.push(`${from === copy.id ? 'copy' : 'other'} ${Object.keys(message).join()}`);
   };
   startAll(cluster);
-  leader.replica?.raft.propose(Uint8Array.of(SIXTH_VERSION, 0xd1));
+  leader.replica?.raft.propose(Uint8Array.of(SINCE.memberChecks, 0xd1));
   cluster.run(ELECTION_MS);
   assert.deepEqual(heard, ['other kind,index,status,hash', 'other kind,index,status,hash']);
 });

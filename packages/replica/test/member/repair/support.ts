@@ -3,7 +3,7 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { TestContext } from 'node:test';
-import { SIXTH_VERSION } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type MemberStore, type OpenOptions, open } from '../../../src/index.js';
@@ -34,7 +34,7 @@ export class Members {
     });
     const all = await Promise.all(members.#addresses.map((_, position) => members.open(position)));
     const first = members.at(0);
-    const version = common.clusterVersionMax ?? SIXTH_VERSION;
+    const version = common.clusterVersionMax ?? SINCE.repair;
     await waitUntil(() => all.every(({ cluster }) => (cluster.status().clusterVersion ?? 0) >= version));
     await waitUntil(() => first.cluster.status().members.every(({ clientAddress }) => clientAddress !== ''));
     await waitUntil(() => first.cluster.transferLeadership(first.cluster.status().id).then(() => true));

@@ -2,7 +2,8 @@
 import { GRPC_CODES } from '@quorate/proto';
 import { type SentTicket, sessionLostMessage } from '@quorate/proto/tickets';
 import { type LongListener, ownStoreOf } from '@quorate/replica/serving';
-import { type Command, type Response, SEVENTH_VERSION } from '@quorate/store';
+import { type Command, type Response } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { storeFailure, writeFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import type { CallContext, Reply, RpcFailure } from './service.js';
@@ -11,7 +12,7 @@ import type { CallContext, Reply, RpcFailure } from './service.js';
 const TOO_EARLY: RpcFailure = {
   code: GRPC_CODES.UNIMPLEMENTED,
   refusal: 'Unimplemented',
-  message: `etcdserver: a ticket needs cluster version ${SEVENTH_VERSION}`,
+  message: `etcdserver: a ticket needs cluster version ${SINCE.sessions}`,
 };
 
 function lost({ door }: EtcdOwner): RpcFailure {
@@ -23,7 +24,7 @@ function lost({ door }: EtcdOwner): RpcFailure {
 export function ticketFailure(owner: EtcdOwner, ticket: SentTicket | undefined): RpcFailure | undefined {
   if (ticket === undefined) return undefined;
   if (ticket.clusterId !== 0n && ticket.clusterId !== owner.headers.clusterId) return lost(owner);
-  return ownStoreOf(owner.door).clusterVersion < SEVENTH_VERSION ? TOO_EARLY : undefined;
+  return ownStoreOf(owner.door).clusterVersion < SINCE.sessions ? TOO_EARLY : undefined;
 }
 
 /** Returns the failure of a write that the store has refused. */

@@ -16,6 +16,7 @@
 
 import type { Result } from '@quorate/replica/serving';
 import type { LeaseId, Response } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { LoggedRenewals, type Moment } from '../common/logged-renewals.js';
 import type { EtcdOwner } from '../common/owner.js';
 
@@ -25,16 +26,13 @@ function now(): Moment {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
-/** First cluster version in which a lease renewal grants extra time (slack) on top of the TTL. */
-const SLACK_VERSION = 3;
-
 type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf' | 'loggedRenewals'>;
 
 export class Renewals {
   readonly #owner: RenewalsOwner;
   readonly #logged: LoggedRenewals;
   readonly #now: () => Moment;
-  /** Whether the cluster has reached SLACK_VERSION. */
+  /** Whether the cluster has reached SINCE.renewalSlack. */
   #isVersionReached = false;
 
   constructor(owner: RenewalsOwner, clock: () => Moment = now) {
@@ -94,7 +92,7 @@ export class Renewals {
   }
 
   #hasSlack(): boolean {
-    this.#isVersionReached ||= (this.#owner.cluster.status().clusterVersion ?? 0) >= SLACK_VERSION;
+    this.#isVersionReached ||= (this.#owner.cluster.status().clusterVersion ?? 0) >= SINCE.renewalSlack;
     return this.#isVersionReached;
   }
 }

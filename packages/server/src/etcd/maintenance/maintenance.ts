@@ -19,7 +19,8 @@ import {
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
 import { etcdDatabaseOf } from '@quorate/replica/backups';
 import { failureToCatchUp } from '@quorate/replica/serving';
-import { type Alarm, type AlarmKind, SEVENTH_VERSION, type StoreHash } from '@quorate/store';
+import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';
 import { memberIdOf } from '../cluster/cluster.js';
 import { errorFailure, etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
@@ -104,7 +105,7 @@ export class MaintenanceService {
       storageVersion: ETCD_CLUSTER_VERSION,
       dbSizeQuota: Math.max(0, quotaBytes),
       downgradeInfo: { enabled: false, targetVersion: '' },
-      tickets: request.tickets && (status.clusterVersion ?? 0) >= SEVENTH_VERSION,
+      tickets: request.tickets && (status.clusterVersion ?? 0) >= SINCE.sessions,
     };
   }
 

@@ -5,8 +5,8 @@
  * that hangs delays a single round.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
-import { REPORT_VERSION } from '@quorate/replica/formats';
 import type { JournalEvent, MemberReport, ReportRequest, Reports } from '@quorate/replica/serving';
+import { SINCE } from '@quorate/store/model/features';
 import type { Contact } from '@quorate/ui/protocol/cluster';
 
 export const ROUND_MS = 1000;
@@ -140,7 +140,7 @@ export class Rounds {
 
   #ask(id: number, request: ReportRequest): void {
     const peer = this.#peer(id);
-    if ((this.#reports.versionWith(id) ?? 0) < REPORT_VERSION) {
+    if ((this.#reports.versionWith(id) ?? 0) < SINCE.reports) {
       Object.assign(peer, { report: undefined, unanswered: 0 });
       return;
     }
@@ -209,7 +209,7 @@ export class Rounds {
 
 function contactOf({ report, unanswered }: Peer, version: number | undefined): Contact {
   if (version === undefined) return 'unreachable';
-  if (version < REPORT_VERSION) return 'older';
+  if (version < SINCE.reports) return 'older';
   if (unanswered > SILENT_ROUNDS) return 'silent';
   return report === undefined ? 'asked' : 'answering';
 }

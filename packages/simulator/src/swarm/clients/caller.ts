@@ -14,7 +14,8 @@ import {
 import { type NumberedWrite, Numbering, type Setback } from '@quorate/api/store/numbering';
 import { type CallFacts, decide, mayLeave, setbackOf } from '@quorate/api/store/retries';
 import type { Failure, Result } from '@quorate/replica/internal';
-import { type Command, encodeCommand, type Response, ROOT, SEVENTH_VERSION, type Store } from '@quorate/store';
+import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import { comparable } from '@quorate/store/reference/model-format';
 import { type AppliedOnce, withoutFinal } from '../../checks/applied-once.js';
 import type { Oracle } from '../../checks/oracle.js';
@@ -146,7 +147,7 @@ export class Caller {
     const { life, replica } = member;
     if (replica === undefined) return failed(UNREACHABLE);
     const { store } = replica.state;
-    if (command.ticket !== undefined && store.clusterVersion < SEVENTH_VERSION) return failed(TOO_EARLY);
+    if (command.ticket !== undefined && store.clusterVersion < SINCE.sessions) return failed(TOO_EARLY);
     if (isStorm && write?.isInDoubt === true && this.#random.chance(REFUSAL_CHANCE))
       return failed(etcdError('NoSpace'));
     const isLost = isStorm && this.#random.chance(scenario.lostResponses ?? 0);

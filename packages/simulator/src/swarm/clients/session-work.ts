@@ -2,16 +2,8 @@
  * Gives the clients of a run with sessions their callers, and causes what endangers a session: late duplicates, jumps of the date, changes
  * of authentication, and a flood of sessions with large results.
  */
-import {
-  type AuthChange,
-  type Command,
-  encodeCommand,
-  putOf,
-  ROOT,
-  rangeOf,
-  SEVENTH_VERSION,
-  SYSTEM,
-} from '@quorate/store';
+import { type AuthChange, type Command, encodeCommand, putOf, ROOT, rangeOf, SYSTEM } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
 import type { AppliedOnce } from '../../checks/applied-once.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
@@ -66,7 +58,7 @@ export class SessionWork {
   /** Counts the run's upgrade if clients have met the cluster both before and after it. */
   end(): void {
     const { counts } = this.#once;
-    const isUpgraded = this.#world.scenario.upgradeFrom === SEVENTH_VERSION - 1;
+    const isUpgraded = this.#world.scenario.upgradeFrom === SINCE.sessions - 1;
     if (isUpgraded && counts['tickets unsupported'] && counts['repetitions recognised'])
       this.#once.count('upgrades to tickets');
   }
