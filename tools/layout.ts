@@ -33,7 +33,7 @@ const ORDER: Readonly<Record<string, string>> = {
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
   server: `runtime common config budget listen tls auth traffic http-api
-    etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/guards etcd etcd/transport
+    etcd/common etcd/kv etcd/watch etcd/lease etcd/cluster etcd/maintenance etcd/auth etcd/concurrency etcd/queue etcd/guards etcd etcd/transport
     live metrics ui/common ui/keys ui/work ui/users ui/cluster ui/guards ui/http ui run .`,
   simulator: 'checks world swarm/clients swarm/faults swarm machine recipes backups cli .',
   cli: 'common connection cluster backup keys undo queue schedule users certificates migrate serve playground etcd-command .',

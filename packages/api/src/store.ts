@@ -148,8 +148,8 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   }
 
   /** Returns a job queue. Each job is handled by one process, and is requeued if that process dies. */
-  queue<Type = unknown>(name: string, options?: QueueOptions<Type>): Queue<Type> {
-    return new Queue<Type>(this, name, options);
+  queue<Type = unknown, Input = Type>(name: string, options?: QueueOptions<Type, Input>): Queue<Type, Input> {
+    return new Queue<Type, Input>(this, name, options);
   }
 
   /** Returns the names of the queues that have had a job or a worker, in order. */

@@ -8,6 +8,7 @@ import { checkRequest } from './arguments/request.js';
 import { Calls } from './calls/calls.js';
 import { ClientError } from './common/errors.js';
 import { leaseCallsOf, type Wire } from './common/wire-backend.js';
+import { dispatchOver } from './dispatch.js';
 import { Renewals } from './renewals.js';
 import { WatchStreams } from './watch.js';
 
@@ -32,6 +33,8 @@ export class GrpcWire implements Wire {
   readonly leases: LeaseKeeper;
   readonly takesAnyValue: boolean;
   readonly callTimeoutMs: number;
+  /** @internal */
+  readonly dispatch: Wire['dispatch'] = (worker, signal) => dispatchOver(this.calls, worker, signal);
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {

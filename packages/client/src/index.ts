@@ -18,6 +18,7 @@ export type {
   Initial,
   Job,
   JobErrorOptions,
+  JobHandler,
   JobState,
   KeyValue,
   Leader,

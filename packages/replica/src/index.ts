@@ -15,6 +15,7 @@ export type {
   Initial,
   Job,
   JobErrorOptions,
+  JobHandler,
   JobState,
   Leader,
   LeaderOptions,

@@ -4,7 +4,15 @@
  * Requests are etcd messages whose arguments are already validated and copied. Failures are StoreErrors. The options of a call are the
  * caller's validated options, and may have more fields than their type names.
  */
-import type { Compare, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
+import type {
+  Compare,
+  DispatchRequest,
+  DispatchResponse,
+  MessageInit,
+  RangeRequest,
+  RequestOp,
+  TxnRequest,
+} from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import type { KeyRange } from '../arguments/selection.js';
 import type { Bytes } from '../arguments/values.js';
@@ -93,6 +101,8 @@ export interface WatchSettings {
   readonly holdersMax?: number;
   /** Lets the backend leave out the values. Only recipes set it. */
   readonly keysOnly?: boolean;
+  /** Lets the backend end the watch as compacted, instead of copying a batch with more events. @internal */
+  readonly eventsMax?: number;
   /** Aborted whenever the watch ends. */
   readonly signal: AbortSignal;
 }
@@ -171,7 +181,21 @@ export interface FastPaths {
   delete?(range: KeyRange, options: CallOptions & { readonly previous?: boolean }): Promise<DeleteResult>;
 }
 
+/** Sends a request to a queue's dispatcher. @internal */
+export type Ask = (request: MessageInit<DispatchRequest>) => void;
+
+/** A queue's worker, as its dispatcher sees it. @internal */
+export interface Applicant extends Pick<DispatchRequest, 'queue' | 'lease' | 'permits'> {
+  receive(response: DispatchResponse, ask: Ask): void;
+}
+
 export interface Backend extends FastPaths {
+  /**
+   * Connects a worker with a dispatcher in a member. Resolves when the signal is aborted, or when the worker should connect again. Rejects
+   * if the member does not dispatch this queue.
+   * @internal
+   */
+  readonly dispatch?: ((worker: Applicant, signal: AbortSignal) => Promise<void>) | undefined;
   readonly clock: Clock;
   /** Name that identifies this process to other processes. */
   readonly name: string;

@@ -34,7 +34,7 @@ function tracedPut<Result>(key: Bytes, result: Promise<Result> | undefined): Pro
 }
 
 export function wrapped(backend: Backend): Backend {
-  const { clock, name, closed, leases, callTimeoutMs } = backend;
+  const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
   /** `event` is false while nobody listens. */
@@ -51,6 +51,7 @@ export function wrapped(backend: Backend): Backend {
     name,
     closed,
     callTimeoutMs,
+    dispatch,
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {

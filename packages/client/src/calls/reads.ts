@@ -20,6 +20,7 @@ const READS: ReadonlySet<string> = new Set([
   '/etcdserverpb.Auth/RoleList',
   '/v3electionpb.Election/Leader',
   '/v3electionpb.Election/Observe',
+  '/quoratepb.Queue/Dispatch',
   '/grpc.health.v1.Health/Check',
   '/grpc.health.v1.Health/Watch',
 ]);

@@ -33,6 +33,8 @@ const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
+  /** @internal */
+  readonly dispatch?: Backend['dispatch'];
   /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
   readonly takesAnyValue?: boolean;
   /** Makes a unary call. May call `onSend` before each attempt, with whether an earlier one may have been applied. */
@@ -49,6 +51,8 @@ export class WireBackend implements Backend {
   readonly name: string;
   readonly leases: LeaseBackend;
   readonly callTimeoutMs: number | undefined;
+  /** @internal */
+  readonly dispatch: Backend['dispatch'];
   readonly #wire: Wire;
   readonly #closed = new AbortController();
 
@@ -56,6 +60,7 @@ export class WireBackend implements Backend {
     this.name = wire.name;
     this.leases = wire.leases;
     this.callTimeoutMs = wire.callTimeoutMs;
+    this.dispatch = wire.dispatch;
     this.#wire = wire;
   }
 

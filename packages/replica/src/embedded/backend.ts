@@ -49,7 +49,7 @@ import type { ServedDoor } from '../member/user-door.js';
 import { hasCreated, withoutPrevious } from './created.js';
 import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
-import { inSlices, longResultOf } from './long-results.js';
+import { type CheckSlice, inSlices, longResultOf } from './long-results.js';
 import { randomLeaseId, updateOf } from './put-updates.js';
 import type { RepeatedCalls } from './repeated-calls.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
@@ -133,13 +133,13 @@ export class MemberBackend implements Backend {
     return found && keyValueOf(found);
   }
 
-  range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
+  range(request: MessageInit<RangeRequest>, call: CallOptions, checkSlice?: CheckSlice): Promise<RangeResult> {
     return this.#bounded(call, 'rejected', async () => {
       const operation = unlessUnder(rangeOperation(request), request.unlessUnder ?? [], keyOf);
       await this.#read(request.serializable === true ? 'serializable' : 'linearizable', call);
       this.reads.total += 1;
       this.#checkRead?.(operation);
-      return await inSlices(this.#door.store(), operation, call.signal);
+      return await inSlices(this.#door.store(), operation, call.signal, checkSlice);
     });
   }
 

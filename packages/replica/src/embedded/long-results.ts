@@ -17,23 +17,33 @@ import { slicedWork } from '../member/sliced-work.js';
 import type { ServedStore } from '../member/user-door.js';
 import { keyValueOf, resultOf } from './requests.js';
 
+/** Runs before a slice is copied. It may throw to end the read. */
+export type CheckSlice = (slice: ReturnType<typeof nextSlice>) => void;
+
 /** Reads a range in slices, yielding to other work in between. Stops early if the signal is aborted. */
 export async function inSlices(
   store: ServedStore,
   operation: RangeOperation,
   signal?: AbortSignal,
+  checkSlice?: CheckSlice,
 ): Promise<RangeResult> {
   const { revision } = store;
   const walk = store.walkRange(operation);
   if ('kind' in walk) throw storeError(walk);
-  const keyValues = nextSlice(walk, slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS).map(keyValueOf);
+  const keyValues: KeyValue[] = [];
+  const copy = (steps: number): void => {
+    const slice = nextSlice(walk, steps);
+    checkSlice?.(slice);
+    for (const found of slice) keyValues.push(keyValueOf(found));
+  };
+  copy(slicedWork.mayBegin() ? SLICE_STEPS : FEW_STEPS);
   if (!walk.isDone) {
     walk.keep();
     try {
       await slicedWork.run(() => {
         signal?.throwIfAborted();
         if (walk.isGivenUp) throw new QuorateError('busy', 'rejected', 'too many slow reads are under way');
-        for (const found of nextSlice(walk)) keyValues.push(keyValueOf(found));
+        copy(SLICE_STEPS);
         return !walk.isDone;
       });
     } finally {

@@ -10,6 +10,7 @@ import { keyOf, keyValueOf, rangeEndOf } from './requests.js';
 
 /** Maximum number of unread events before the watch is paused. */
 const WAITING_MAX = 1_000;
+const NO_VALUE = new Uint8Array(0);
 
 export async function* watchOf(
   door: MemberDoor,
@@ -31,7 +32,7 @@ export async function* watchOf(
 }
 
 function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbox: Mailbox): Watcher {
-  const { startRevision, previous, noPut, noDelete, holdersMax } = settings;
+  const { startRevision, previous, noPut, noDelete, holdersMax, keysOnly, eventsMax = Infinity } = settings;
   const [key, rangeEnd] = [keyOf(range.key), rangeEndOf(range.rangeEnd)];
   if (rangeEnd !== undefined && rangeEnd !== EVERY_KEY_FROM && rangeEnd <= key) {
     throw invalidArgument('the range of the watch is empty: to must be greater than from');
@@ -39,23 +40,25 @@ function open(door: MemberDoor, range: KeyRange, settings: WatchSettings, mailbo
   if (!door.canWatch) throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
   const converted = new ConvertedEvents<WatchEvent>((event) => ({
     type: event.type,
-    keyValue: keyValueOf(event.keyValue),
+    keyValue: keyValueOf(keysOnly ? { ...event.keyValue, value: NO_VALUE } : event.keyValue),
     previous: previous && event.previous !== undefined ? keyValueOf(event.previous) : undefined,
   }));
+  const compacted = (compactRevision: number): void => {
+    const message = `the changes before revision ${compactRevision} are compacted: read the keys, and watch from there`;
+    mailbox.end(Object.assign(new QuorateError('compacted', 'invalid', message), { compactRevision }));
+  };
   return door.watch(
     { key, rangeEnd, startRevision, previous, noPut, noDelete, ...(holdersMax !== undefined && { holdersMax }) },
     {
-      prepare: (events) => converted.prepare(events),
+      prepare: (events) => events.length <= eventsMax && converted.prepare(events),
       events: (events, revision) => {
-        mailbox.add({ revision, events: converted.of(events) });
+        if (events.length > eventsMax) compacted(revision + 1);
+        else mailbox.add({ revision, events: converted.of(events) });
         return true;
       },
       // Pause only when the next batch arrives. By then a fast reader has taken even a large batch.
       isFull: () => mailbox.isFull,
-      compacted: (compactRevision) => {
-        const message = `the changes before revision ${compactRevision} are compacted: read the keys, and watch from there`;
-        mailbox.end(Object.assign(new QuorateError('compacted', 'invalid', message), { compactRevision }));
-      },
+      compacted,
     },
   );
 }
@@ -76,6 +79,7 @@ class Mailbox {
   }
 
   add(batch: WatchBatch): void {
+    if (this.#end !== undefined) return;
     this.#batches.push(batch);
     this.#events += batch.events.length;
     this.#wake();

@@ -18,6 +18,8 @@ import { switched } from './guards/switched.js';
 import { KvService } from './kv/kv.js';
 import { LeaseService } from './lease/lease.js';
 import { MaintenanceService } from './maintenance/maintenance.js';
+import { Dispatchers } from './queue/dispatchers.js';
+import { QueueService } from './queue/queue.js';
 import { WatchService } from './watch/watch.js';
 
 export interface ServicesOptions {
@@ -35,6 +37,7 @@ export function etcdServices(
   callers: Callers,
   { audit, budget, requestLimits, onFault }: ServicesOptions,
 ): readonly Served[] {
+  const dispatchers = new Dispatchers(owner.door);
   const make = (one: EtcdOwner): readonly Served[] => [
     ...budgeted(one, new KvService(one).methods(), budget),
     ...new LeaseService(one).methods(),
@@ -44,6 +47,7 @@ export function etcdServices(
     ...new AuthService(one, callers).methods(),
     ...new LockService(one).methods(),
     ...new ElectionService(one).methods(),
+    ...new QueueService(one, dispatchers).methods(),
   ];
   const served = guarded(owner, new ServicesByCaller(owner, callers, make, onFault).methods());
   const recorded =

@@ -8,7 +8,7 @@ import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
 import type { Transaction } from '../../store/writes.js';
 import { firstOf } from '../results.js';
-import { type QueueKeys, unparsedJobIn } from './keys.js';
+import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 import { isIdFree, Receipts, whileKept } from './receipts.js';
 import { register } from './registry.js';
 
@@ -39,6 +39,25 @@ export function newToken(store: BasicStore): string {
   return Math.floor(store.random() * 36 ** 8)
     .toString(36)
     .padStart(8, '0');
+}
+
+const sequences = new WeakMap<BasicStore, number>();
+
+/** Returns the operations that put a job into the queue. */
+export function queueing(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  valueJson: string,
+  job: Omit<StoredJob, 'value'>,
+): readonly Operation[] {
+  const { priority = 0, group } = job;
+  const operations = [op.put(keys.of('jobs', id), textOfJob(valueJson, job))];
+  if (priority !== 0) operations.push(op.put(keys.priority(priority, id), ''));
+  if (group === undefined) return operations;
+  const sequence = Math.max((sequences.get(store) ?? 0) + 1, Math.floor(store.clock.dateMs()) * 1000);
+  sequences.set(store, sequence);
+  return [...operations, op.put(keys.behind(id), ''), op.put(keys.line(group) + id, String(sequence))];
 }
 
 /** Returns the conditions under which no job has had this id lately. */

@@ -8,11 +8,12 @@ import { JOBS } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
-import { type Claim, type Claims, withCrashes } from './claims.js';
+import { type Claim, type Claims, type Done, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
 import type { JobHandler, WorkedQueue, WorkOptions } from './options.js';
+import { recordOf } from './results.js';
 
 /** The state that the attempts of one worker share. */
 export interface Workplace<Type> {
@@ -38,6 +39,7 @@ type End = 'failed' | 'excused' | 'excused-unless-only';
 
 const ENDS = {
   'never started': { none: 'failed', stop: 'excused', loss: 'excused' },
+  'put the job off': { none: 'excused', stop: 'excused', loss: 'excused' },
   'threw JobError, or timed out': { none: 'failed', stop: 'failed', loss: 'failed' },
   'threw the abort': { none: 'failed', stop: 'excused', loss: 'excused-unless-only' },
   // Many libraries turn an abort into an error of their own.
@@ -45,6 +47,11 @@ const ENDS = {
   threw: { none: 'failed', stop: 'failed', loss: 'excused-unless-only' },
   'outlasts close()': { none: 'failed', stop: 'excused-unless-only', loss: 'failed' },
 } as const satisfies Record<string, Record<Interruption, End>>;
+
+interface Returned {
+  readonly effects: Effects;
+  readonly result: unknown;
+}
 
 /** Depth to which the causes of an error are searched for an abort. */
 const CAUSES_MAX = 8;
@@ -76,7 +83,7 @@ export class Attempt<Type> {
   }
 
   /** Runs the job and records its result, a success without writes through `finish`. close() waits for both. */
-  async run(job: StoredJob, finish: () => Promise<void>): Promise<void> {
+  async run(job: StoredJob, finish: (done: Done) => Promise<void>): Promise<void> {
     const { store, queue, claims } = this.#place;
     const { alone, shared, wasAlone } = this.claim.crashes;
     const attempts = job.attempts ?? queue.attempts;
@@ -87,13 +94,20 @@ export class Attempt<Type> {
       return await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
     }
     const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
-    const failed = async (error: unknown): Promise<boolean> =>
-      !this.#isExcused(this.#conductOf(error)) && (await record(error));
-    // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
-    const done = (effects: Effects): Promise<boolean> =>
-      effects.isEmpty
-        ? finish().then(() => true)
-        : claims.finishWith(this.claim, job, effects).catch((error: unknown) => record(finalIfInvalid(error, effects)));
+    const failed = async (error: unknown): Promise<boolean> => {
+      if (!this.#isExcused(this.#conductOf(error))) return await record(error);
+      await claims.giveBack(this.claim, isJobError(error) ? error.postponeMs : 0);
+      return true;
+    };
+    const done = ({ effects, result }: Returned): Promise<boolean> => {
+      const { claim } = this;
+      const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
+      if (effects.isEmpty) return finish({ claim, job, record: kept }).then(() => true);
+      // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
+      return claims
+        .finishWith({ claim, job, record: kept }, effects)
+        .catch((error: unknown) => record(finalIfInvalid(error, effects)));
+    };
     const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
     if (!isRecorded) await claims.giveBack(this.claim);
   }
@@ -114,6 +128,7 @@ export class Attempt<Type> {
   }
 
   #conductOf(error: unknown): keyof typeof ENDS {
+    if (isJobError(error) && error.postponeMs !== undefined) return 'put the job off';
     if (isJobError(error) || this.#timeout !== undefined) return 'threw JobError, or timed out';
     if (!this.#hasStarted) return 'never started';
     if (isAbort(error, this.#place.interrupted)) return 'threw the abort';
@@ -127,7 +142,7 @@ export class Attempt<Type> {
   }
 
   /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
-  #inTime(job: StoredJob, attempt: number): Promise<Effects> {
+  #inTime(job: StoredJob, attempt: number): Promise<Returned> {
     const { store, queue } = this.#place;
     const timeoutMs = job.timeoutMs ?? queue.timeoutMs;
     if (timeoutMs === undefined) return this.#call(job, attempt);
@@ -136,8 +151,8 @@ export class Attempt<Type> {
         this.#timeout = new StoreError('timeout', 'rejected', `the job has exceeded its time limit of ${timeoutMs} ms`);
         reject(this.#timeout);
         // The claim lasts until the failure is recorded, which an outage can delay.
-        const { entry, revision } = this.claim;
-        this.#endRevocation = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', entry.id), revision });
+        const { id, revision } = this.claim;
+        this.#endRevocation = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', id), revision });
         this.#ends?.abort(this.#timeout);
         this.#ends?.end();
       });
@@ -145,10 +160,9 @@ export class Attempt<Type> {
     });
   }
 
-  async #call(job: StoredJob, attempt: number): Promise<Effects> {
+  async #call(job: StoredJob, attempt: number): Promise<Returned> {
     const { queue, handler, interrupted } = this.#place;
-    const { entry, revision } = this.claim;
-    const { id } = entry;
+    const { id, revision } = this.claim;
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
     if (this.#interruption !== 'none' || this.#timeout !== undefined)
@@ -173,8 +187,8 @@ export class Attempt<Type> {
     Object.defineProperty(context, 'completion', { enumerable: false });
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
-      await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
-      return completion;
+      const result = await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
+      return { effects: completion, result };
     } finally {
       completion.close();
       hasEnded = true;
@@ -197,7 +211,7 @@ export class Attempt<Type> {
     const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
-    const failed = { id: claim.entry.id, value: job.value as Type, attempt, retryAfterMs };
+    const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs };
     const hook = store.running(tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
     hooks.add(hook);
     void hook.then(() => hooks.delete(hook));

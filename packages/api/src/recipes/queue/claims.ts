@@ -1,5 +1,5 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
-import { shown } from '../../arguments/values.js';
+import { shown, textOf } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
@@ -10,28 +10,29 @@ import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { isPassing, isPassingSomeDay, persist, warn } from '../retry.js';
 import { newToken } from './adding.js';
-import type { Entry } from './backlog.js';
 import type { Effects } from './completion.js';
-import { type Company, CRASHED, jobIn, type KeyState, type QueueKeys, type StoredJob } from './keys.js';
+import {
+  type Company,
+  CRASHED,
+  type Crashes,
+  crashesOf,
+  jobIn,
+  type QueueKeys,
+  RESULTS,
+  type StoredJob,
+  textOfJob,
+} from './keys.js';
+import type { WorkedQueue } from './options.js';
 
-/** The attempts at a job that have ended without a result. */
-export interface Crashes {
-  readonly alone: number;
-  readonly shared: number;
-  /** Whether the job had its process to itself at the last crash. */
-  readonly wasAlone: boolean;
-}
-
-/** A job that a worker has chosen, as the worker saw it then. */
+/** A job that a worker is about to claim, as its dispatcher saw it. */
 export interface Choice {
-  readonly entry: Entry;
+  readonly id: string;
   readonly lease: Lease;
   readonly company: Company;
   readonly crashes: Crashes;
   readonly modRevision: number;
-  readonly changedRevision: number;
-  /** Revision of a claim that the worker holds already, because the response to its request was lost; else 0. */
-  readonly heldRevision: number;
+  /** The permit of the rate limit that the claim takes, or 0. */
+  readonly permit: number;
 }
 
 /** A job that a worker has claimed. */
@@ -42,10 +43,16 @@ export interface Claim extends Choice {
   readonly stored: Uint8Array;
 }
 
-/** A job that is done, and the job that its slot runs next. */
-export interface Step {
+/** A job whose handler has returned. */
+export interface Done {
   readonly claim: Claim;
   readonly job: StoredJob;
+  /** The record to keep, if the queue keeps any (results.ts). */
+  readonly record: Uint8Array | undefined;
+}
+
+/** A job that is done, and the job that its slot runs next. */
+export interface Step extends Done {
   readonly next: Choice;
 }
 
@@ -57,19 +64,44 @@ const WARNING_MS = 60_000;
 
 export class Claims {
   /** True once a request that claims jobs has failed with an unknown outcome. */
-  mayHoldUnknown = false;
+  #mayHoldUnknown = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
-  readonly #memory: Memory;
+  readonly #queue: Omit<WorkedQueue<never>, 'codec'>;
   readonly #isRunning: Condition;
   readonly #excused = new WeakSet<Claim>();
   #nextWarningMs = Number.NEGATIVE_INFINITY;
 
-  constructor(store: BasicStore, keys: QueueKeys, memory: Memory) {
+  constructor(store: BasicStore, queue: Omit<WorkedQueue<never>, 'codec'>) {
     this.#store = store;
-    this.#keys = keys;
-    this.#memory = memory;
-    this.#isRunning = when.absent(keys.paused);
+    this.#keys = queue.keys;
+    this.#queue = queue;
+    this.#isRunning = when.absent(queue.keys.paused);
+  }
+
+  /** Reads a claim whose response was lost. Returns undefined unless the job has a claim with this lease. */
+  async recover(id: string, lease: Lease): Promise<Claim | undefined> {
+    const keys = this.#keys;
+    const names = [keys.of('jobs', id), keys.of('claims', id), keys.mark('alone', id), keys.mark('shared', id)];
+    const gets = names.map((name) => op.get(name));
+    const read = await this.persist(lease.signal, () => commit(this.#store, [], gets));
+    const [job, claim, alone, shared] = read?.results.map(firstOf) ?? [];
+    if (job === undefined || claim?.lease !== lease.id) return undefined;
+    const revision = claim.createRevision;
+    const company = alone?.modRevision === revision ? 'alone' : 'shared';
+    const crashes = crashesOf({ alone, shared, claim });
+    return { id, lease, company, crashes, modRevision: job.modRevision, permit: 0, revision, stored: job.value };
+  }
+
+  /** Gives back the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
+  async giveBackUnknown(lease: Lease): Promise<void> {
+    if (!this.#mayHoldUnknown) return;
+    const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
+    const read = await this.persist(signal, () => this.#store.kv.range({ prefix, signal }));
+    for (const found of read?.keyValues ?? []) {
+      const claim = found.lease === lease.id && (await this.recover(textOf(found.key).slice(prefix.length), lease));
+      if (claim) await this.giveBack(claim);
+    }
   }
 
   /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
@@ -86,7 +118,7 @@ export class Claims {
     const compare = steps.map(({ claim }) => this.#isMine(claim));
     const write = (lease: bigint): Promise<TxnResult> => {
       const operations = steps.map(({ next }) => this.#taking(next));
-      for (const { claim, job } of steps) operations.push(...this.#finishing(claim, job, lease));
+      for (const step of steps) operations.push(...this.#finishing(step, lease));
       return this.#claiming(compare, operations);
     };
     const { succeeded, revision, results } = await this.#remembering(steps, write);
@@ -94,27 +126,29 @@ export class Claims {
   }
 
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
-  async finish(done: Claim, job: StoredJob): Promise<void> {
+  async finish(done: Done): Promise<void> {
+    const { claim } = done;
     const write = (lease: bigint): Promise<TxnResult> => {
-      const finishing = this.#finishing(done, job, lease);
-      return commit(this.#store, [this.#isMine(done)], finishing, [op.txn(this.#isUntouched(done), finishing)]);
+      const finishing = this.#finishing(done, lease);
+      return commit(this.#store, [this.#isMine(claim)], finishing, [op.txn(this.#isUntouched(claim), finishing)]);
     };
-    await this.#recording(done, () => this.#remembering([{ job }], write));
+    await this.#recording(claim, () => this.#remembering([done], write));
   }
 
   /**
    * Like finish(), with the handler's writes, whose puts get no reserve. Rejects if the store refuses them, or if one of their conditions is
    * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
-  async finishWith(done: Claim, job: StoredJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
+  async finishWith(done: Done, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
+    const { claim } = done;
     const write = (lease: bigint): Promise<TxnResult> => {
-      const compare = this.#excused.has(done) ? [this.#isMine(done)] : this.#isUntouched(done);
-      const success = [op.txn(conditions, [...operations, ...this.#finishing(done, job, lease)])];
+      const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
+      const success = [op.txn(conditions, [...operations, ...this.#finishing(done, lease)])];
       if (!mayNeedSpace) return commit(this.#store, compare, success);
       return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
     };
     const mayPass = mayNeedSpace ? isPassing : isPassingSomeDay;
-    const written = await this.#recording(done, () => this.#remembering([{ job }], write), mayPass);
+    const written = await this.#recording(claim, () => this.#remembering([done], write), mayPass);
     const [inner] = written?.results ?? [];
     if (inner?.kind !== 'txn') return written === undefined;
     if (inner.succeeded) return true;
@@ -125,26 +159,28 @@ export class Claims {
     );
   }
 
-  /** Ends a claim without counting its attempt. */
-  async giveBack(claim: Claim): Promise<void> {
+  /** Ends a claim without counting its attempt. The job then waits for `delayMs`. */
+  async giveBack(claim: Claim, delayMs = 0): Promise<void> {
     const { alone, shared } = claim.crashes;
     const job = alone + shared === 0 ? undefined : jobIn(claim.stored);
-    if (job === undefined) await this.#ifMine(claim, this.#releasing(claim));
-    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: 0 });
+    const delay = delaying(this.#store, this.#keys, claim.id, delayMs);
+    if (job === undefined) await this.#ifMine(claim, [...this.#releasing(claim), ...delay]);
+    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: delayMs });
   }
 
   /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */
   async excuse(claim: Claim): Promise<void> {
     this.#excused.add(claim);
-    await commit(this.#store, [this.#isMine(claim)], [op.delete(this.#keys.mark(claim.company, claim.entry.id))]);
+    await commit(this.#store, [this.#isMine(claim)], [op.delete(this.#keys.mark(claim.company, claim.id))]);
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */
-  async record(claim: Claim, job: StoredJob, outcome: Outcome): Promise<boolean> {
+  async record(claim: Claim, { value, ...job }: StoredJob, outcome: Outcome): Promise<boolean> {
     const keys = this.#keys;
-    const { id } = claim.entry;
+    const { id } = claim;
     const isRetried = 'retryAfterMs' in outcome;
-    const moving = (text: string): readonly Operation[] => {
+    const moving = (fields: typeof job): readonly Operation[] => {
+      const text = textOfJob(JSON.stringify(value), fields);
       if (isRetried) return [op.put(keys.of('jobs', id), text)];
       const { keepMs: ttlMs } = outcome;
       return [
@@ -152,12 +188,10 @@ export class Claims {
         op.put(keys.of('failed', id), text, ttlMs === undefined ? {} : { ttlMs }),
       ];
     };
-    const delayOrRank = isRetried
-      ? delaying(this.#store, keys, id, outcome.retryAfterMs)
-      : unranking(keys, id, job.priority);
-    const ending = [...this.#releasing(claim), ...delayOrRank];
+    const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
+    const ending = [...this.#releasing(claim), ...delayOrLeave];
     try {
-      return await this.#ifMine(claim, [...moving(JSON.stringify(job)), ...ending]);
+      return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
       // The job is close to the size limit. Without its error and times, and with few other keys, it needs less room than add() did.
@@ -169,23 +203,15 @@ export class Claims {
         excused: undefined,
         token: undefined,
       };
-      return (await this.#ifMine(claim, moving(JSON.stringify(bare)))) && (await this.#ifMine(claim, ending));
+      return (await this.#ifMine(claim, moving(bare))) && (await this.#ifMine(claim, ending));
     }
   }
 
   /** Ends a claim whose result could not be recorded. The attempt counts as a crash, and the job waits for `delayMs`. */
   async drop(claim: Claim, delayMs: number): Promise<void> {
-    const { id } = claim.entry;
+    const { id } = claim;
     const delay = delaying(this.#store, this.#keys, id, delayMs);
     await this.#ifMine(claim, [op.delete(this.#keys.of('claims', id)), ...delay]);
-  }
-
-  /** Deletes marks that have outlived their jobs. */
-  async sweep(marks: readonly KeyState[], signal: AbortSignal): Promise<void> {
-    const deletions = marks.map(({ key, modRevision }) =>
-      op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
-    );
-    await this.persist(signal, () => commit(this.#store, [], deletions));
   }
 
   /** Repeats a write while the store is unreachable or full. Returns undefined once the signal is aborted. */
@@ -206,47 +232,56 @@ export class Claims {
   }
 
   /** Calls `write` with the lease for the ids of finished jobs, if any of them is remembered. */
-  #remembering(done: readonly Pick<Step, 'job'>[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
-    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#memory.use(() => ({}), write);
+  #remembering(done: readonly Done[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
+    return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.memory.use(() => ({}), write);
   }
 
   #claiming(compare: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
     return commit(this.#store, compare, operations).catch((error: unknown) => {
-      this.mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
+      this.#mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
       throw error;
     });
   }
 
   /** Only the winner of a claim reads the job, so its value travels once. */
-  #taking({ entry: { id }, lease, company, crashes, modRevision, heldRevision }: Choice): Operation {
+  #taking({ id, lease, company, crashes, modRevision, permit }: Choice): Operation {
     const keys = this.#keys;
     const [at, claim] = [keys.of('jobs', id), keys.of('claims', id)];
-    const isAsSeen = [when.modRevision(at, '=', modRevision), when.createRevision(claim, '=', heldRevision)];
-    if (heldRevision > 0) return op.txn(isAsSeen, [op.get(at)]);
-    return op.txn(
-      [
-        ...isAsSeen,
-        this.#isRunning,
-        when.absent(keys.of('delays', id)),
-        when.version(keys.mark('alone', id), '=', crashes.alone),
-        when.version(keys.mark('shared', id), '=', crashes.shared),
-      ],
-      [op.get(at), op.put(claim, this.#store.processName, { lease: lease.id }), op.put(keys.mark(company, id), '')],
-    );
+    const conditions = [
+      when.modRevision(at, '=', modRevision),
+      when.absent(claim),
+      this.#isRunning,
+      when.absent(keys.of('delays', id)),
+      when.absent(keys.behind(id)),
+      when.version(keys.mark('alone', id), '=', crashes.alone),
+      when.version(keys.mark('shared', id), '=', crashes.shared),
+    ];
+    const operations = [
+      op.get(at),
+      op.put(claim, this.#store.processName, { lease: lease.id }),
+      op.put(keys.mark(company, id), ''),
+    ];
+    const { rateLimit } = this.#queue;
+    if (rateLimit !== undefined) {
+      conditions.push(when.absent(`${keys.permits}${permit}`));
+      operations.push(op.put(`${keys.permits}${permit}`, '', { ttlMs: Math.ceil(rateLimit.perMs) }));
+    }
+    return op.txn(conditions, operations);
   }
 
-  #finishing(claim: Claim, { priority, token = '', randomId }: StoredJob, lease: bigint): readonly Operation[] {
-    const keys = this.#keys;
-    const { id } = claim.entry;
+  #finishing({ claim, job, record }: Done, lease: bigint): readonly Operation[] {
+    const { keys, keepDoneMs: ttlMs } = this.#queue;
+    const { id } = claim;
     return [
       op.delete(keys.of('jobs', id)),
-      ...(randomId === true ? [] : [op.put(keys.of('done', id), token, { lease })]),
+      ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
+      ...(record === undefined || ttlMs === undefined ? [] : [op.put(keys.of(RESULTS, id), record, { ttlMs })]),
       ...this.#releasing(claim),
-      ...unranking(keys, id, priority),
+      ...leaving(keys, id, job),
     ];
   }
 
-  #releasing({ entry: { id }, company, crashes }: Claim): readonly Operation[] {
+  #releasing({ id, company, crashes }: Claim): readonly Operation[] {
     const keys = this.#keys;
     const other = company === 'alone' ? 'shared' : 'alone';
     const releasing = [op.delete(keys.of('claims', id)), op.delete(keys.mark(company, id))];
@@ -269,19 +304,19 @@ export class Claims {
 
   /** Repeats the write of an attempt's result until the store is closed, and warns if that was too soon. */
   async #recording(
-    { entry }: Claim,
+    { id }: Claim,
     write: () => Promise<TxnResult>,
     mayPass?: (error: unknown) => boolean,
   ): Promise<TxnResult | undefined> {
     const written = await this.persist(this.#store.closed, write, mayPass);
     if (written !== undefined) return written;
-    const job = `the job ${shown(entry.id)} of ${this.#keys.name}`;
+    const job = `the job ${shown(id)} of ${this.#keys.name}`;
     warn(`${job} may count as crashed and run again`, 'the store was closed before the result was recorded');
     return undefined;
   }
 
   /** True while the worker holds the claim, and after its loss until the job changes or another worker claims it. */
-  #isUntouched({ entry: { id }, company, crashes, modRevision, revision }: Claim): readonly Condition[] {
+  #isUntouched({ id, company, crashes, modRevision, revision }: Claim): readonly Condition[] {
     const keys = this.#keys;
     const other = company === 'alone' ? 'shared' : 'alone';
     return [
@@ -292,8 +327,8 @@ export class Claims {
     ];
   }
 
-  #isMine({ entry, revision }: Claim): Condition {
-    return when.createRevision(this.#keys.of('claims', entry.id), '=', revision);
+  #isMine({ id, revision }: Claim): Condition {
+    return when.createRevision(this.#keys.of('claims', id), '=', revision);
   }
 }
 
@@ -325,13 +360,16 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
   ];
 }
 
-/** Returns the operation that deletes the mark of a job's priority, if the job has one. */
-export function unranking(keys: QueueKeys, id: string, priority = 0): readonly Operation[] {
-  return priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
+/** Returns the operations for a job that leaves the queue: they delete the mark of its priority, and end its turn in its group. */
+export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
+  const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
+  if (group !== undefined)
+    operations.push(op.txn([when.value(keys.line(group), '=', id)], [op.delete(keys.line(group))]));
+  return operations;
 }
 
 function claimIn(choice: Choice, revision: number, taken: OperationResult | undefined): Claim | undefined {
   const read = taken?.kind === 'txn' ? taken.results[0] : undefined;
   const stored = read?.kind === 'range' ? read.keyValues[0]?.value : undefined;
-  return stored && { ...choice, revision: choice.heldRevision || revision, stored };
+  return stored && { ...choice, revision, stored };
 }

@@ -1,23 +1,35 @@
 /** The reads that show a queue to people: counts, jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { textOf } from '../../arguments/values.js';
+import { shown, textOf } from '../../arguments/values.js';
+import { STORE_CLOSED, StoreError } from '../../common/errors.js';
+import { octets } from '../../common/octets.js';
 import { clipped, type Fields, fieldsOf, recordIn } from '../../common/records.js';
+import { cancelled, linked } from '../../common/signals.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
+import { deadlineOf } from '../deadline.js';
 import { firstOf } from '../results.js';
-import { Backlog } from './backlog.js';
-import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, type StoredJob } from './keys.js';
+import { isGap, isPassing, persist } from '../retry.js';
+import { Backlog } from './dispatch/backlog.js';
+import { byRank } from './dispatch/ready-jobs.js';
+import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, RESULTS, type StoredJob, textOfJob } from './keys.js';
 import type { QueueWorker } from './presence.js';
-import { byRank } from './ready-jobs.js';
 
-/** A job that is done is deleted, and so has no state. */
-export type JobState = 'running' | 'waiting' | 'delayed' | 'failed';
+/** A job that is done is deleted, unless its queue has `keepDoneMs`. */
+export type JobState = 'running' | 'waiting' | 'delayed' | 'failed' | 'done';
 
-export const JOB_STATES: readonly JobState[] = ['running', 'waiting', 'delayed', 'failed'];
+/** The states that a listing has by default. */
+export const JOB_STATES: readonly Exclude<JobState, 'done'>[] = ['running', 'waiting', 'delayed', 'failed'];
 
 /** The keys among which the jobs of each state are found. */
-export const HOMES = { running: 'claims', waiting: 'jobs', delayed: 'delays', failed: 'failed' } as const;
+export const HOMES = {
+  running: 'claims',
+  waiting: 'jobs',
+  delayed: 'delays',
+  failed: 'failed',
+  done: '.queue/results',
+} as const;
 
 /** The number of jobs in each state, all at one revision. */
 export interface QueueCounts {
@@ -25,6 +37,8 @@ export interface QueueCounts {
   readonly waiting: number;
   readonly delayed: number;
   readonly failed: number;
+  /** Number of finished jobs that are kept. Absent if there is none. */
+  readonly done?: number;
   /** Number of running calls of work(). */
   readonly workers: number;
   readonly paused: boolean;
@@ -37,15 +51,19 @@ export interface QueuedJob<Type> {
   /** The job's value. A schema has not checked it. */
   readonly value: Type;
   readonly priority: number;
+  readonly group?: string;
   /** Number of failed attempts that count towards the limit. */
   readonly failures: number;
   /** The job's own limit of attempts, if it was added with one. */
   readonly attempts?: number;
-  /** Message of the last error. */
+  /** The handler's return value, if the job is done. */
+  readonly result?: unknown;
+  /** Message of the last error. A job that is done has one only if its result could not be kept. */
   readonly error?: string;
   readonly addedAt?: number;
   /** Time of the last failure. */
   readonly failedAt?: number;
+  readonly doneAt?: number;
   /** Time at which a delayed job may start. */
   readonly dueAt?: number;
   /** Host name and process id of the worker that runs the job. */
@@ -57,7 +75,7 @@ const READ_AHEAD = 16;
 /** Most workers that are read. */
 const WORKERS_MAX = 10_000;
 
-const WORKER: Fields<QueueWorker> = {
+const WORKER: Fields<Omit<QueueWorker, 'rateLimit'>> = {
   process: 'string',
   startedAt: 'number',
   parallel: 'number',
@@ -66,21 +84,25 @@ const WORKER: Fields<QueueWorker> = {
   retryAfterMs: 'number',
   retryAfterMaxMs: 'number',
   keepFailedMs: 'number',
+  keepDoneMs: 'number',
 };
+const RATE_LIMIT: Fields<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
 
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
-  const kinds = ['jobs', 'claims', 'delays', 'failed'] as const;
+  const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;
   const prefixes = [...kinds.map((kind) => keys.of(kind, '')), keys.workers];
   const { results } = await store
     .txn()
     .do(...prefixes.map((prefix) => op.range({ prefix, countOnly: true })), op.get(keys.paused))
     .commit(call);
-  const [jobs = 0, running = 0, delayed = 0, failed = 0, workers = 0, paused = 0] = results.map((result) =>
+  const [jobs = 0, running = 0, delayed = 0, failed = 0, done = 0, workers = 0, paused = 0] = results.map((result) =>
     result.kind === 'range' ? result.count : 0,
   );
-  return { running, waiting: Math.max(0, jobs - running - delayed), delayed, failed, workers, paused: paused > 0 };
+  const waiting = Math.max(0, jobs - running - delayed);
+  return { running, waiting, delayed, failed, ...(done > 0 && { done }), workers, paused: paused > 0 };
 }
 
+/** With another `parse` than jobIn(), the result stays JSON text too. */
 export async function jobOf<Type>(
   store: BasicStore,
   keys: QueueKeys,
@@ -88,21 +110,25 @@ export async function jobOf<Type>(
   call: CallOptions,
   parse: (bytes: Uint8Array) => StoredJob | undefined = jobIn,
 ): Promise<QueuedJob<Type> | undefined> {
-  const kinds = ['jobs', 'failed', 'claims', 'delays'] as const;
+  const kinds = ['jobs', 'failed', RESULTS, 'claims', 'delays'] as const;
   const { results } = await store
     .txn()
     .do(...kinds.map((kind) => op.get(keys.of(kind, id))), op.get(keys.mark('alone', id)))
     .commit(call);
-  const [queued, failed, claim, delay, alone] = results.map(firstOf);
-  const found = queued ?? failed;
+  const [queued, failed, done, claim, delay, alone] = results.map(firstOf);
+  const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
   if (job === undefined) return undefined;
-  const state = queued === undefined ? 'failed' : claim ? 'running' : delay ? 'delayed' : 'waiting';
+  const ended = failed === undefined ? 'done' : 'failed';
+  const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = alone === undefined ? 0 : alone.version - (alone.modRevision === claim?.createRevision ? 1 : 0);
-  const { attempts, addedAt, failedAt } = job;
+  const { group, attempts, addedAt, failedAt, doneAt } = job;
   const optional = {
+    group,
     attempts,
-    error: crashes > 0 ? CRASHED : errorOf(job),
+    result: parse === jobIn ? resultOf(job) : job.result,
+    error: state === 'done' ? job.error : crashes > 0 ? CRASHED : errorOf(job),
+    doneAt,
     addedAt,
     failedAt,
     dueAt: state === 'delayed' ? Number(textOf((delay as KeyValue).value)) || undefined : undefined,
@@ -116,6 +142,41 @@ export async function jobOf<Type>(
     failures: job.failures + crashes,
     ...Object.fromEntries(Object.entries(optional).filter(([, value]) => value !== undefined)),
   };
+}
+
+function resultOf({ result }: StoredJob): unknown {
+  return result === undefined ? undefined : jobIn(octets(textOfJob(result, { failures: 0 })))?.value;
+}
+
+/** Waits until no job with this id is in the queue, and returns what is kept of it. */
+export async function endOf<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  { signal, deadlineMs }: CallOptions,
+): Promise<QueuedJob<Type> | undefined> {
+  const ends = linked(signal, store.closing);
+  const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
+  const [key, call] = [keys.of('jobs', id), { signal: ends.signal }];
+  const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
+    for (;;) {
+      const { count, revision } = await store.kv.range({ key, countOnly: true, ...call });
+      if (count > 0)
+        for await (const _ of store.watch({ key, noPut: true, startRevision: revision + 1, ...call })) break;
+      const job = await jobOf<Type>(store, keys, id, call);
+      // A failed job may have been retried meanwhile.
+      if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
+    }
+  };
+  try {
+    const ended = await persist(store, ends.signal, wait, (error) => isPassing(error) || isGap(error));
+    if (ended !== undefined) return ended.job;
+    if (!deadline.isMissed()) throw signal?.aborted ? cancelled(signal) : STORE_CLOSED;
+    throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
+  } finally {
+    deadline.clear();
+    ends.end();
+  }
 }
 
 export function errorOf({ error, failures }: StoredJob): string | undefined {
@@ -141,7 +202,7 @@ export async function* jobsOf<Type>(
 /** Returns the ids of all jobs in a state, in the order of a listing. */
 export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
   if (state === 'waiting') {
-    const { entries } = await new Backlog(keys, () => false, Number.POSITIVE_INFINITY).read(store, call);
+    const { entries } = await new Backlog(keys, Number.POSITIVE_INFINITY).read(store, call);
     const waiting = [...entries].filter((entry) => entry.isWaiting);
     return waiting.toSorted(byRank).map(({ id }) => id);
   }
@@ -170,5 +231,10 @@ export async function workerRecordsOf(
 ): Promise<readonly (QueueWorker | undefined)[]> {
   const range = { prefix: keys.workers, sort: { by: 'create' }, limit: WORKERS_MAX } as const;
   const { keyValues } = await store.kv.range({ ...range, ...call });
-  return keyValues.map(({ value }) => fieldsOf(recordIn(value), WORKER, ['process']));
+  return keyValues.map(({ value }) => {
+    const record = recordIn(value);
+    const worker = fieldsOf(record, WORKER, ['process']);
+    const rateLimit = worker && fieldsOf((record as { rateLimit?: unknown }).rateLimit, RATE_LIMIT, ['count', 'perMs']);
+    return worker && { ...worker, ...(rateLimit && { rateLimit }) };
+  });
 }

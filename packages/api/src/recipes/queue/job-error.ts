@@ -8,6 +8,8 @@ export interface JobErrorOptions {
   readonly retry?: boolean;
   /** Pause before the next attempt in milliseconds. Default: the pause of the worker's queue. */
   readonly retryAfterMs?: number;
+  /** Puts the job off for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is not called. */
+  readonly postponeMs?: number;
   /** The error that led to this one. */
   readonly cause?: unknown;
 }
@@ -15,24 +17,29 @@ export interface JobErrorOptions {
 const JOB_ERROR: Table<JobErrorOptions> = {
   retry: checks.flag,
   retryAfterMs: checks.storedTime(0),
+  postponeMs: checks.storedTime(0),
   cause: (_, value) => value,
 };
 
 /** A process may hold several copies of the class, so a worker does not rely on `instanceof`. */
 const IS_JOB_ERROR = Symbol.for('quorate.JobError');
 
-/** A failure of a job that is not retried, or names its own pause: `throw new JobError('no such account', { retry: false })`. */
+/** Fails a job for good, names the pause before its next attempt, or puts it off: `throw new JobError('no such account', { retry: false })`. */
 export class JobError extends Error {
   readonly retry: boolean;
   readonly retryAfterMs: number | undefined;
+  readonly postponeMs: number | undefined;
 
   constructor(message: string, options?: JobErrorOptions) {
-    const { retry = true, retryAfterMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR);
+    const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR);
     if (!retry && retryAfterMs !== undefined) throw invalid('a JobError has either retry: false, or retryAfterMs');
+    if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined))
+      throw invalid('a JobError with postponeMs has neither retry: false nor retryAfterMs');
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'JobError';
     this.retry = retry;
     this.retryAfterMs = retryAfterMs;
+    this.postponeMs = postponeMs;
   }
 }
 

@@ -1,5 +1,5 @@
 /**
- * The keys of a queue. A job is ready to run when it has neither a claim nor a delay.
+ * The keys of a queue. A job is ready to run when it has neither a claim nor a delay, and is not behind another job of its group.
  *
  *     <queue>/jobs/<id>      the job (StoredJob)
  *     <queue>/claims/<id>    the process that runs the job; ends with the worker's lease
@@ -16,12 +16,17 @@
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
  *     <queue>/.queue/added/<id>               a producer's receipt (receipts.ts)
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
+ *     <queue>/.queue/behind/<id>              the job waits for its turn in its group (dispatch/groups.ts)
+ *     <queue>/.queue/groups/<group>/<id>      that job's place in the group's line; the value orders the places of one transaction
+ *     <queue>/.queue/groups/<group>/          the `turn` key: the id of the group's one job that may run
+ *     <queue>/.queue/permits/<number>         a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
+ *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
- * The first three are a job's *marks*. Workers read no values until they claim a job, so a mark says everything in its name and version.
+ * The first three are a job's *marks*. A dispatcher watches keys without their values, so a mark says everything in its name and version.
  * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
-import { clipped, isNumber, outlineOf } from '../../common/records.js';
+import { clipped, isNumber, outlineOf, wholeTextOf } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
 
 /** A job as it is stored. */
@@ -34,6 +39,7 @@ export interface StoredJob {
   /** Message of the last error. */
   readonly error?: string | undefined;
   readonly priority?: number | undefined;
+  readonly group?: string | undefined;
   /** The job's own limit of attempts. */
   readonly attempts?: number | undefined;
   /** The job's own time limit in milliseconds. */
@@ -42,6 +48,9 @@ export interface StoredJob {
   readonly addedAt?: number | undefined;
   /** Milliseconds since 1970, by the worker's clock. */
   readonly failedAt?: number | undefined;
+  readonly doneAt?: number | undefined;
+  /** The JSON of what the handler has returned. It is stored as a string, so that a record can be shown without parsing the result. */
+  readonly result?: string | undefined;
   /** Random text by which a repeated add() recognises its own job. Only a job with the caller's id has it. */
   readonly token?: string | undefined;
   /** True if the id need not be remembered. Earlier releases do not say whether their ids are random. */
@@ -57,6 +66,11 @@ const DEPTH_MAX = 10_000;
 /** Most arrays, objects and commas in a job beside its value. Later releases may add fields. */
 const OTHER_PARTS_MAX = 1_000;
 const TOKEN_LENGTH_MAX = 32;
+export const GROUP_LENGTH_MAX = 256;
+
+export function isGroup(value: unknown): boolean {
+  return typeof value === 'string' && value !== '' && value.length <= GROUP_LENGTH_MAX && !/\p{Surrogate}/u.test(value);
+}
 
 /** Parses a stored job. Returns undefined for any other value, because applications may keep their own keys below a queue's name. */
 export function jobIn(bytes: Uint8Array): StoredJob | undefined {
@@ -77,14 +91,26 @@ export function unparsedJobIn(bytes: Uint8Array): (StoredJob & { readonly value:
   return job && { ...job, value: text.slice(span.from, span.to).trim() };
 }
 
+/**
+ * Returns a job as it is stored. Workers before release 0.8.0 know no groups, and would run a group's jobs side by side. They skip a value
+ * without the field `failures`, so a job with a group has another name for that field.
+ */
+export function textOfJob(valueJson: string, job: Omit<StoredJob, 'value'>): string {
+  const fields = job.group === undefined ? job : { ...job, failures: undefined, failuresInGroup: job.failures };
+  return `{"value":${valueJson},${JSON.stringify(fields).slice(1)}`;
+}
+
 /** A numeric field with another value counts as absent. Unknown fields are kept. */
 function parsed(text: string): StoredJob | undefined {
   try {
-    const job = JSON.parse(text) as Record<keyof StoredJob, unknown>;
+    const job = JSON.parse(text) as Record<keyof StoredJob | 'failuresInGroup', unknown>;
+    job.failures ??= job.failuresInGroup;
     if (job.value === undefined || !Number.isInteger(job.failures)) return undefined;
-    for (const name of ['excused', 'priority', 'attempts', 'timeoutMs', 'addedAt', 'failedAt'] as const) {
+    for (const name of ['excused', 'priority', 'attempts', 'timeoutMs', 'addedAt', 'failedAt', 'doneAt'] as const) {
       if (name in job && !isNumber(job[name])) job[name] = undefined;
     }
+    if ('group' in job && !isGroup(job.group)) job.group = undefined;
+    if ('result' in job && typeof job.result !== 'string') job.result = undefined;
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
     if ('error' in job) job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is no text';
     return job as StoredJob;
@@ -99,13 +125,35 @@ export interface KeyState extends Omit<KeyValue, 'key' | 'value'> {
 }
 
 export function stateOf({ key, createRevision, modRevision, version, lease }: KeyValue): KeyState {
-  return { key: textOf(key), createRevision, modRevision, version, lease };
+  // A key that is not UTF-8 belongs to no job, and no claim could name it.
+  return { key: wholeTextOf(key) ?? '', createRevision, modRevision, version, lease };
+}
+
+/** The attempts at a job that have ended without a result. */
+export interface Crashes {
+  readonly alone: number;
+  readonly shared: number;
+  /** Whether the job had its process to itself at the last crash. */
+  readonly wasAlone: boolean;
+}
+
+type Revisions = Omit<KeyState, 'key'> | undefined;
+
+const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };
+
+/** Counts a job's crashes from its keys. The start that belongs to a present claim is none. */
+export function crashesOf({ alone, shared, claim }: Readonly<Record<Company | 'claim', Revisions>>): Crashes {
+  if (alone === undefined && shared === undefined) return NO_CRASHES;
+  const count = (mark: Revisions): number =>
+    mark === undefined ? 0 : mark.version - (mark.modRevision === claim?.createRevision ? 1 : 0);
+  const wasAlone = count(alone) > 0 && (count(shared) === 0 || (alone?.modRevision ?? 0) > (shared?.modRevision ?? 0));
+  return { alone: count(alone), shared: count(shared), wasAlone: wasAlone && claim === undefined };
 }
 
 /** The two marks that count a job's crashes. */
 export type Company = 'alone' | 'shared';
 
-export type KeyKind = 'jobs' | 'claims' | 'delays' | 'priority' | Company;
+export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | Company;
 
 /** The parts of a key's name. */
 export interface KeyName {
@@ -114,7 +162,10 @@ export interface KeyName {
   readonly priority: number;
 }
 
-const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared)|priority\/(-?\d{1,7})))\/([^]+)$/;
+const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared|behind)|priority\/(-?\d{1,7})))\/([^]+)$/;
+
+/** The folder of the finished jobs that are kept. */
+export const RESULTS = '.queue/results';
 
 export class QueueKeys {
   readonly name: string;
@@ -124,6 +175,8 @@ export class QueueKeys {
   readonly paused: string;
   readonly workers: string;
   readonly priorities: string;
+  readonly groups: string;
+  readonly permits: string;
 
   constructor(name: string) {
     this.name = name;
@@ -132,14 +185,31 @@ export class QueueKeys {
     this.paused = `${this.own}paused`;
     this.workers = `${this.own}workers/`;
     this.priorities = `${this.own}priority/`;
+    this.groups = `${this.own}groups/`;
+    this.permits = `${this.own}permits/`;
   }
 
-  of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done', id: string): string {
+  of(kind: 'jobs' | 'claims' | 'delays' | 'failed' | 'done' | typeof RESULTS, id: string): string {
     return `${this.prefix}${kind}/${id}`;
   }
 
   mark(company: Company, id: string): string {
     return `${this.own}${company}/${id}`;
+  }
+
+  behind(id: string): string {
+    return `${this.own}behind/${id}`;
+  }
+
+  /** Returns the prefix of a group's places, which is also its `turn` key. */
+  line(group: string): string {
+    return `${this.groups}${group.replaceAll(/[%/]/g, encodeURIComponent)}/`;
+  }
+
+  /** Returns the line to which a key belongs, if any. */
+  lineIn(key: string): string | undefined {
+    const slash = key.startsWith(this.groups) ? key.indexOf('/', this.groups.length) : -1;
+    return slash === -1 ? undefined : key.slice(0, slash + 1);
   }
 
   receipt(id: string): string {

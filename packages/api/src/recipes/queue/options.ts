@@ -6,11 +6,11 @@ import type { Memory } from '../../store/memory.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';
-import type { QueueKeys } from './keys.js';
+import { GROUP_LENGTH_MAX, isGroup, type QueueKeys } from './keys.js';
 
-export interface QueueOptions<Type> {
+export interface QueueOptions<Type, Input = Type> {
   /** Schema that validates each job's value, both when the job is added and before it runs. Default: any JSON. */
-  readonly schema?: Schema<Type>;
+  readonly schema?: Schema<Input, Type>;
   /** Pause before a job that has failed is tried again, in milliseconds. Default: 10,000. */
   readonly retryAfterMs?: number;
   /** Exponential backoff: the pause doubles with each further failure, up to this many milliseconds. Default: `retryAfterMs`. */
@@ -23,7 +23,14 @@ export interface QueueOptions<Type> {
   readonly rememberMs?: number;
   /** How long a job is kept after its last attempt has failed, in milliseconds. Default: until it is retried or removed. */
   readonly keepFailedMs?: number;
+  /** How long a finished job and the result of its handler are kept, for get() and finished(), in milliseconds. Default: not at all. */
+  readonly keepDoneMs?: number;
+  /** At most `count` jobs start in any `perMs` milliseconds, across all workers that have this option. Default: no limit. */
+  readonly rateLimit?: { readonly count: number; readonly perMs: number };
 }
+
+/** Largest `count` of a rate limit. Each start within `perMs` takes a key, which dispatchers keep in memory too. */
+const PERMITS_MAX = 100_000;
 
 export const QUEUE: Table<QueueOptions<unknown>> = {
   schema: standardSchema,
@@ -33,6 +40,8 @@ export const QUEUE: Table<QueueOptions<unknown>> = {
   timeoutMs: checks.storedTime(1),
   rememberMs: checks.storedTime(1_000),
   keepFailedMs: checks.storedTime(1),
+  keepDoneMs: checks.storedTime(1),
+  rateLimit: checks.record({ count: checks.integer(1, PERMITS_MAX), perMs: checks.storedTime(1) }),
 };
 
 export interface JobSettings {
@@ -45,6 +54,8 @@ export interface JobSettings {
   readonly delayMs?: number;
   /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
   readonly priority?: number;
+  /** The jobs of one group run one at a time, in the order in which they were added. Default: no group. */
+  readonly group?: string;
   /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
   readonly attempts?: number;
   /** Time limit of an attempt at this job in milliseconds. Default: the `timeoutMs` of the worker's queue. */
@@ -62,6 +73,7 @@ export const JOB: Table<JobSettings> = {
   id: checks.name,
   delayMs: checks.storedTime(0),
   priority: checks.integer(-1_000_000, 1_000_000),
+  group: checks.kind(`a string of 1 to ${GROUP_LENGTH_MAX} whole characters`, isGroup),
   attempts: QUEUE.attempts,
   timeoutMs: QUEUE.timeoutMs,
 };
@@ -132,7 +144,7 @@ export const WORK: Table<WorkOptions> = {
 export interface WorkedQueue<Type> {
   readonly keys: QueueKeys;
   /** Undefined without a schema. */
-  readonly codec: Codec<Type, Type> | undefined;
+  readonly codec: Codec<unknown, Type> | undefined;
   /** The leases of the `done` keys. */
   readonly memory: Memory;
   readonly attempts: number;
@@ -140,4 +152,6 @@ export interface WorkedQueue<Type> {
   readonly retryAfterMs: number;
   readonly retryAfterMaxMs: number;
   readonly keepFailedMs: number | undefined;
+  readonly keepDoneMs: number | undefined;
+  readonly rateLimit: QueueOptions<Type>['rateLimit'];
 }

@@ -21,6 +21,8 @@ export interface QueueWorker {
   readonly retryAfterMs: number;
   readonly retryAfterMaxMs: number;
   readonly keepFailedMs?: number | undefined;
+  readonly keepDoneMs?: number | undefined;
+  readonly rateLimit?: { readonly count: number; readonly perMs: number } | undefined;
 }
 
 interface Owner {
@@ -38,7 +40,7 @@ export class Presence {
   #renew: () => void = () => {};
 
   constructor(owner: Owner, options: Pick<QueueWorker, 'parallel' | 'ttlMs'>) {
-    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs } = owner.queue;
+    const { attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, keepDoneMs, rateLimit } = owner.queue;
     const { processName: process, clock } = owner.store;
     this.#owner = owner;
     this.#worker = {
@@ -49,6 +51,8 @@ export class Presence {
       retryAfterMs,
       retryAfterMaxMs,
       keepFailedMs,
+      keepDoneMs,
+      rateLimit,
     };
   }
 
@@ -57,8 +61,8 @@ export class Presence {
     return this.#usable?.signal.aborted === false ? this.#usable : undefined;
   }
 
-  /** Holds a lease until the signal is aborted, and takes a new one whenever the lease is lost. Calls `onLease` for each. */
-  async keep(signal: AbortSignal, onLease: () => void): Promise<void> {
+  /** Holds a lease until the signal is aborted, and takes a new one whenever the lease is lost. `held` ends with each lease. */
+  async keep(signal: AbortSignal, onLease: (lease: Lease, held: AbortSignal) => void): Promise<void> {
     const { store, queue, claims } = this.#owner;
     const { ttlMs } = this.#worker;
     while (!signal.aborted) {
@@ -72,7 +76,7 @@ export class Presence {
         const put = op.put(key, JSON.stringify(this.#worker), { lease: lease.id });
         await claims.persist(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
         this.#usable = lease;
-        onLease();
+        onLease(lease, held.signal);
         await register(store, queue.keys.name, { signal: held.signal });
         await new Promise<void>((resolve) => void onAbort(held.signal, resolve));
       } catch (error) {

@@ -22,11 +22,12 @@ import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
-import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken } from './adding.js';
+import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken, queueing } from './adding.js';
 import { addInBatches } from './batches.js';
-import { delaying, memoryOf, unranking } from './claims.js';
+import { delaying, leaving, memoryOf } from './claims.js';
 import {
   countsOf,
+  endOf,
   errorOf,
   JOB_STATES,
   type JobState,
@@ -36,7 +37,7 @@ import {
   type QueuedJob,
   workersOf,
 } from './inspection.js';
-import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
+import { jobIn, QueueKeys, RESULTS, unparsedJobIn } from './keys.js';
 import {
   ADD,
   type JobHandler,
@@ -64,14 +65,14 @@ export interface FailedJob<Type> {
 }
 
 export interface JobsOptions extends CallOptions {
-  /** Default: all states, in the order running, waiting, delayed, failed. */
+  /** Default: all states but `done`, in the order running, waiting, delayed, failed. */
   readonly state?: JobState;
 }
 
-const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf(...JOB_STATES) };
+const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf<JobState>(...JOB_STATES, 'done') };
 
 const HOUR_MS = 3_600_000;
-/** Most calls of add() in one transaction. Each takes up to five of the 128 operations that etcd allows. */
+/** Most calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
 const GATHERED_MAX = 16;
 /** Longest JSON of a job that shares a transaction. */
 const GATHERED_CHARS_MAX = 8192;
@@ -91,7 +92,8 @@ function orderedIds(count: number): readonly string[] {
   return Array.from({ length: count }, () => crypto.randomUUID()).toSorted();
 }
 
-export class Queue<Type> {
+/** `Input` is the type of the values that are added and stored. It differs from `Type`, which handlers get, if a schema transforms them. */
+export class Queue<Type, Input = Type> {
   static {
     showCallers(Queue.prototype);
   }
@@ -102,7 +104,7 @@ export class Queue<Type> {
   #gatherer: Gatherer<Given, AddResult> | undefined;
 
   /** Created by Store.queue(). */
-  constructor(store: BasicStore, name: string, options?: QueueOptions<Type>) {
+  constructor(store: BasicStore, name: string, options?: QueueOptions<Type, Input>) {
     const taken = checks.optionsOf('queue', options, QUEUE);
     const {
       schema,
@@ -110,21 +112,34 @@ export class Queue<Type> {
       retryAfterMs = 10_000,
       retryAfterMaxMs = retryAfterMs,
       keepFailedMs,
+      keepDoneMs,
+      rateLimit,
       timeoutMs,
     } = taken;
     if (retryAfterMaxMs < retryAfterMs) {
       throw checks.wrong('retryAfterMaxMs', retryAfterMaxMs, `at least retryAfterMs, which is ${retryAfterMs}`);
     }
     const keys = new QueueKeys(checks.name('name', name));
-    const codec = schema && (checkedBy(schema) as Codec<Type, Type>);
+    const codec = schema && (checkedBy(schema) as Codec<unknown, Type>);
     const memory = memoryOf(store, keys, taken.rememberMs ?? HOUR_MS);
     this.#store = store;
     this.#keys = keys;
-    this.#queue = { keys, codec, memory, attempts, timeoutMs, retryAfterMs, retryAfterMaxMs, keepFailedMs };
+    this.#queue = {
+      keys,
+      codec,
+      memory,
+      attempts,
+      timeoutMs,
+      retryAfterMs,
+      retryAfterMaxMs,
+      keepFailedMs,
+      keepDoneMs,
+      rateLimit,
+    };
   }
 
   /** Adds a job. `added` is false if a job with this id already exists or was recently completed. */
-  async add(value: Type, options?: NewJobOptions): Promise<AddResult> {
+  async add(value: Input, options?: NewJobOptions): Promise<AddResult> {
     const taken = checks.optionsOf('add', options, ADD);
     const json = this.#encode('the value', value);
     const given = { json: typeof json === 'string' ? json : await json, options: taken };
@@ -145,14 +160,14 @@ export class Queue<Type> {
    * Adds any number of jobs, and returns one result for each. All values and options are checked first. The store checks a job's size when
    * it is written, in a transaction of up to 100. If a later one fails, the error has the outcome `unknown` and says how many jobs are in the queue.
    */
-  async addMany(jobs: readonly NewJob<Type>[], options?: CallOptions): Promise<readonly AddResult[]> {
+  async addMany(jobs: readonly NewJob<Input>[], options?: CallOptions): Promise<readonly AddResult[]> {
     const call = checks.optionsOf('addMany', options, CALL);
     if (!Array.isArray(jobs)) throw checks.wrong('jobs', jobs, 'a list of jobs, each as { value, ...options }');
     const taken = Array.from(jobs, (job, index) => checks.optionsOf(`jobs[${index}]`, job, NEW_JOB));
     const randomIds = orderedIds(taken.length);
     const additions: Addition[] = [];
     for (const [index, { value, ...settings }] of taken.entries()) {
-      const json = await this.#encode(`the value of jobs[${index}]`, value as Type);
+      const json = await this.#encode(`the value of jobs[${index}]`, value as Input);
       additions.push(this.#additionOf(json, settings, randomIds[index]));
     }
     this.#gatherer?.flush();
@@ -163,7 +178,7 @@ export class Queue<Type> {
    * Returns an operation that adds a job, for a transaction or a completion: `txn.do(await queue.prepare(value))`. Its result is that of a
    * nested transaction, whose `succeeded` is false if the id is known. The transaction's other operations run either way.
    */
-  async prepare(value: Type, options?: NewJobOptions): Promise<Operation> {
+  async prepare(value: Input, options?: NewJobOptions): Promise<Operation> {
     const taken = checks.optionsOf('prepare', options, ADD);
     const job = this.#additionOf(await this.#encode('the value', value), taken);
     await register(this.#store, this.#keys.name, boundsOf(taken));
@@ -175,11 +190,11 @@ export class Queue<Type> {
    * Processes jobs, up to `parallel` at a time, until the signal is aborted. A job is done when `handler` returns, and is retried later if
    * `handler` throws. Resolves once the worker has stopped and its running jobs have finished.
    */
-  work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void>;
+  work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void>;
   /** Processes jobs with a handler that uses no completion. A type that is derived from this method takes this signature. */
-  work(handler: JobWork<Type>, options?: WorkOptions<Type>): Promise<void>;
-  async work(handler: JobHandler<Type>, options?: WorkOptions<Type>): Promise<void> {
-    await this.#store.task(work(this.#store, this.#queue, handler, options));
+  work(handler: JobWork<Type>, options?: WorkOptions<Input>): Promise<void>;
+  async work(handler: JobHandler<Type>, options?: WorkOptions<Input>): Promise<void> {
+    await this.#store.task(work(this.#store, this.#queue, handler, options as WorkOptions | undefined));
   }
 
   /** Counts the jobs in each state, and the workers. */
@@ -187,28 +202,38 @@ export class Queue<Type> {
     return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL));
   }
 
-  /** Reads one job. Returns undefined if the job is done, or was never added. */
-  async get(id: string, options?: CallOptions): Promise<QueuedJob<Type> | undefined> {
+  /** Reads one job. Returns undefined if the job was never added, or is done and not kept. */
+  async get(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
     return await jobOf(this.#store, this.#keys, checks.name('id', id), checks.optionsOf('get', options, CALL));
+  }
+
+  /**
+   * Waits until a job is done, has failed for good or is removed, and then returns what get() does. Only workers with `keepDoneMs` keep a
+   * result. Without `deadlineMs`, the wait has no limit.
+   */
+  async finished(id: string, options?: CallOptions): Promise<QueuedJob<Input> | undefined> {
+    return await endOf(this.#store, this.#keys, checks.name('id', id), checks.optionsOf('finished', options, CALL));
   }
 
   /**
    * Lists jobs: `for await (const job of queue.jobs({ state: 'failed' }))`. Waiting and delayed jobs come in the order in which they will
    * start, and the others oldest first. `deadlineMs` applies to each request.
    */
-  jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Type>, void, undefined> {
+  jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
     const { state, ...call } = checks.optionsOf('jobs', options, JOBS);
     return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], call);
   }
 
   /** Returns the jobs that failed on every attempt. */
-  async failed(options?: CallOptions): Promise<readonly FailedJob<Type>[]> {
+  async failed(options?: CallOptions): Promise<readonly FailedJob<Input>[]> {
     const call = checks.optionsOf('failed', options, CALL);
     const prefix = this.#keys.of('failed', '');
     const { keyValues } = await this.#store.kv.range({ prefix, ...call });
     return keyValues.flatMap(({ key, value }) => {
       const job = jobIn(value);
-      return job ? [{ id: textOf(key).slice(prefix.length), value: job.value as Type, error: errorOf(job) ?? '' }] : [];
+      return job
+        ? [{ id: textOf(key).slice(prefix.length), value: job.value as Input, error: errorOf(job) ?? '' }]
+        : [];
     });
   }
 
@@ -225,8 +250,7 @@ export class Queue<Type> {
     const job = found && unparsedJobIn(found.value);
     if (found === undefined || job === undefined) return false;
     const { value, excused: _excused, error: _error, failedAt: _failedAt, ...kept } = job;
-    const fresh = `{"value":${value},${JSON.stringify({ ...kept, failures: 0 }).slice(1)}`;
-    const operations = [op.delete(at), ...this.#queueing(id, fresh, job.priority ?? 0)];
+    const operations = [op.delete(at), ...queueing(this.#store, this.#keys, id, value, { ...kept, failures: 0 })];
     const isSame = when.modRevision(at, '=', found.modRevision);
     return (await commit(this.#store, [isSame], operations, [], left())).succeeded;
   }
@@ -241,12 +265,14 @@ export class Queue<Type> {
   async remove(id: string, options?: CallOptions): Promise<boolean> {
     const left = budget(this.#store.clock, checks.optionsOf('remove', options, CALL));
     const keys = this.#keys;
-    const homes = [keys.of('jobs', checks.name('id', id)), keys.of('failed', id)];
+    const homes = [keys.of('jobs', checks.name('id', id)), keys.of('failed', id), keys.of(RESULTS, id)];
     const others = [keys.of('claims', id), keys.of('delays', id), keys.mark('alone', id), keys.mark('shared', id)];
     const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
     const queued = firstOf(read.results[0]);
     const deletions = [...homes, ...others].map((key) => op.delete(key));
-    deletions.push(...unranking(keys, id, queued && unparsedJobIn(queued.value)?.priority));
+    const job = queued && unparsedJobIn(queued.value);
+    if (job !== undefined) deletions.push(...leaving(keys, id, job));
+    if (job?.group !== undefined) deletions.push(op.delete(keys.behind(id)), op.delete(keys.line(job.group) + id));
     const write = (operations: readonly Operation[]): Promise<TxnResult> =>
       commit(this.#store, [], operations, [], left());
     const { results } = await write([...deletions, freeingId(keys.receipt(id))]).catch((error: unknown) => {
@@ -312,31 +338,27 @@ export class Queue<Type> {
   }
 
   /** Returns a value's JSON, at once unless a schema must check it. */
-  #encode(name: string, value: Type): string | Promise<string> {
+  #encode(name: string, value: Input): string | Promise<string> {
     const { codec } = this.#queue;
     return codec === undefined ? jsonOf(name, value) : Promise.resolve(codec.encode(value)).then(String);
   }
 
   #additionOf(json: string, settings: JobSettings, fallbackId?: string): Addition {
-    const { id: given, delayMs = 0, priority = 0, attempts, timeoutMs } = settings;
+    const { id: given, delayMs = 0, priority = 0, group, attempts, timeoutMs } = settings;
     const store = this.#store;
     const id = given ?? fallbackId ?? crypto.randomUUID();
     const token = given === undefined ? undefined : newToken(store);
-    const own = {
+    const job = {
+      failures: 0,
+      addedAt: store.clock.dateMs(),
       priority: priority || undefined,
+      group,
       attempts,
       timeoutMs,
       token,
       randomId: given === undefined || undefined,
     };
-    const rest = JSON.stringify({ failures: 0, addedAt: store.clock.dateMs(), ...own });
-    const queueing = this.#queueing(id, `{"value":${json},${rest.slice(1)}`, priority);
-    return { id, token, success: [...queueing, ...delaying(store, this.#keys, id, delayMs)] };
-  }
-
-  /** Returns the operations that put a job into the queue. */
-  #queueing(id: string, job: string, priority: number): readonly Operation[] {
-    const put = op.put(this.#keys.of('jobs', id), job);
-    return priority === 0 ? [put] : [put, op.put(this.#keys.priority(priority, id), '')];
+    const keys = this.#keys;
+    return { id, token, success: [...queueing(store, keys, id, json, job), ...delaying(store, keys, id, delayMs)] };
   }
 }

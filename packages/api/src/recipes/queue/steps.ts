@@ -2,7 +2,7 @@
 import { StoreError } from '../../common/errors.js';
 import type { Claim, Claims, Step } from './claims.js';
 
-/** Most steps in one transaction. A step has up to seven operations, and etcd allows 128. */
+/** Most steps in one transaction. A step rarely has more than seven operations, and etcd allows 128. */
 const STEPS_MAX = 16;
 /** Most bytes of finished jobs in one transaction. The next jobs, which the response carries, are probably as large. */
 const BYTES_MAX = 256 * 1024;
@@ -28,7 +28,7 @@ export class Steps {
   /** Never rejects: after any error, the separate writes find out which job is affected, and how. */
   take(step: Step): Promise<Taken> {
     const batch = (this.#batch ??= this.#open());
-    batch.bytes += step.claim.stored.length;
+    batch.bytes += step.claim.stored.length + (step.record?.length ?? 0);
     if (batch.steps.push(step) >= this.#stepsMax || batch.bytes >= BYTES_MAX) this.#batch = undefined;
     return new Promise((resolve) => void batch.resolvers.push(resolve));
   }

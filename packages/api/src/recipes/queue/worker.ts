@@ -1,23 +1,23 @@
 /**
- * A queue's worker. It follows the queue's keys (backlog.ts) and runs jobs in up to `parallel` *slots*. A slot records one job as done and
- * claims the next in the same transaction, so a busy worker makes at most one request per job.
+ * A queue's worker. It claims the jobs that a dispatcher offers (offers.ts), and runs them in up to `parallel` *slots*. A slot that knows
+ * its next job claims it in the transaction that records the last one as done.
  */
+import type { DispatchResponse, JobOffer } from '@quorate/proto';
 import { checks } from '../../arguments/kinds.js';
-import { prefixRange } from '../../arguments/selection.js';
 import { shown } from '../../arguments/values.js';
 import { StoreError } from '../../common/errors.js';
-import { octets } from '../../common/octets.js';
 import { type Linked, linked, onAbort } from '../../common/signals.js';
-import { BasicStore } from '../../store/basic-store.js';
+import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { deadlineOf } from '../deadline.js';
-import { isGap, persist, warn } from '../retry.js';
+import { warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
-import { Backlog, type Changes, type Entry } from './backlog.js';
-import { type Choice, type Claim, Claims, type Crashes } from './claims.js';
+import { type Choice, type Claim, Claims, type Done } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
-import { jobIn, type KeyState, type StoredJob } from './keys.js';
+import { jobIn } from './keys.js';
+import { Offers, type OffersOwner } from './offers.js';
 import { type JobHandler, WORK, type WorkedQueue, type WorkOptions } from './options.js';
+import { OwnClaims } from './own-claims.js';
 import { Presence } from './presence.js';
 import { Steps, type Taken } from './steps.js';
 
@@ -38,7 +38,7 @@ export async function work<Type>(
     else cleanUps.push(store.clock.after(graceMs, () => interrupted.abort(ends.signal.reason), true));
   });
   const deadline = deadlineOf(store, queue.keys.name, ends, deadlineMs);
-  const claims = new Claims(store, queue.keys, queue.memory);
+  const claims = new Claims(store, queue);
   const place = {
     store,
     queue,
@@ -56,36 +56,36 @@ export async function work<Type>(
   }
 }
 
-/** Most ready jobs that a worker skips. A worker skips more after each race that it loses, so that workers want different jobs. */
-const SKIPPED_MAX = 256;
 /** Number of crashes after which a job runs alone. One crash is too common a thing to slow all of a process's jobs down for. */
 const SUSPECT_CRASHES = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
 const DROPPED_MS = 10_000;
-/** Number of leftover marks that one transaction deletes. etcd allows 128 operations. */
-const SWEPT_MAX = 100;
+/** Longest time in milliseconds of a job for which a round trip to the dispatcher matters. */
+const SHORT_MS = 20;
 
-const KEYS_ONLY = { keysOnly: true, previous: false, noPut: false, noDelete: false } as const;
-
-class Worker<Type> implements Neighbour {
+class Worker<Type> implements Neighbour, OffersOwner {
   readonly parallel: number;
   readonly #place: Workplace<Type>;
   readonly #ends: Linked;
-  readonly #backlog: Backlog;
+  readonly #offers: Offers;
+  readonly #ownClaims = new OwnClaims();
   readonly #presence: Presence;
   readonly #isolation: Isolation;
   readonly #steps: Steps;
   readonly #slots = new Set<Promise<void>>();
-  readonly #attempts = new Map<Entry, Attempt<Type>>();
-  #sweeping: Promise<void> = Promise.resolve();
-  #skipped = 0;
+  /** The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept here. */
+  readonly #busy = new Map<string, object>();
+  readonly #attempts = new Map<string, Attempt<Type>>();
+  /** The jobs with this worker's claim that no slot knows of, because a response was lost. No other worker can run them. */
+  readonly #orphans = new Set<string>();
+  #areJobsShort = false;
   #problem: { readonly error: unknown } | undefined;
 
   constructor(place: Workplace<Type>, parallel: number, ttlMs: number, ends: Linked) {
     this.parallel = parallel;
     this.#place = place;
     this.#ends = ends;
-    this.#backlog = new Backlog(place.queue.keys, (claim) => claim.lease === this.#presence.lease?.id);
+    this.#offers = new Offers(place.store, this);
     this.#presence = new Presence(place, { parallel, ttlMs });
     this.#steps = new Steps(place.claims);
     this.#isolation = Isolation.of(place.store);
@@ -93,30 +93,36 @@ class Worker<Type> implements Neighbour {
 
   /** Runs jobs until the worker is stopped. Calls `reached` when the store has responded. */
   async run(reached: () => void): Promise<void> {
+    const { store, queue, claims, hooks } = this.#place;
     const { signal } = this.#ends;
     this.#isolation.join(this);
-    const forget = this.#place.store.hold(async () => {
+    const forget = store.hold(async () => {
       await Promise.all(Array.from(this.#attempts.values(), (attempt) => attempt.abandon()));
     });
-    const present = this.#presence.keep(signal, () => this.fill()).catch(this.#stop);
-    await this.#follow(reached).catch(this.#stop);
+    const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
+      reached();
+      const application = { queue: queue.keys.name, lease, permits: queue.rateLimit?.count ?? 0 };
+      this.#offers.follow(application, held).catch(this.fail);
+    };
+    await this.#presence.keep(signal, onLease).catch(this.fail);
     this.#isolation.withdraw(this);
-    await Promise.all([...this.#slots, present, this.#sweeping]);
+    await Promise.all(this.#slots);
     forget();
     this.#isolation.leave(this);
+    const { lease } = this.#presence;
     // After an error, the claims end with the lease.
-    await this.#giveBackUnknown().catch(() => {});
-    await Promise.all([this.#presence.end(), ...this.#place.hooks]);
+    if (lease !== undefined && this.#problem === undefined) await claims.giveBackUnknown(lease).catch(() => {});
+    await Promise.all([this.#presence.end(), ...hooks]);
     if (this.#problem !== undefined) throw this.#problem.error;
   }
 
   fill(): void {
     while (this.#slots.size < this.parallel) {
-      const choice = this.#choose();
-      if (choice === undefined) return;
+      const claiming = this.#recover() ?? this.#takeNext();
+      if (claiming === undefined) return;
       this.#isolation.enter();
-      const slot = this.#occupy(choice)
-        .catch(this.#stop)
+      const slot = this.#occupy(claiming)
+        .catch(this.fail)
         .then(() => {
           this.#slots.delete(slot);
           this.#isolation.exit();
@@ -126,240 +132,153 @@ class Worker<Type> implements Neighbour {
     }
   }
 
-  /** Gives back the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
-  async #giveBackUnknown(): Promise<void> {
-    const { store, claims } = this.#place;
-    const { lease } = this.#presence;
-    if (!claims.mayHoldUnknown || lease === undefined || this.#problem !== undefined) return;
-    const { signal } = lease;
-    const read = await persist(store, signal, async () => {
-      const changes = await this.#backlog.read(store, { signal });
-      await this.#backlog.lookUp(store, { signal }, () => {});
-      return changes;
-    });
-    for (const entry of read?.entries ?? []) {
-      const claim = entry.claim?.lease === lease.id && (await claims.take(choiceOf(entry, lease, false), signal));
-      if (claim) await claims.giveBack(claim);
-    }
-  }
-
-  readonly #stop = (error: unknown): void => {
+  readonly fail = (error: unknown): void => {
     this.#problem ??= { error };
     this.#ends.abort();
   };
 
-  /** Keeps the backlog up to date until the worker stops. */
-  async #follow(reached: () => void): Promise<void> {
-    const { store } = this.#place;
-    const { signal } = this.#ends;
-    const backlog = this.#backlog;
-    while (!signal.aborted) {
-      try {
-        const read = await persist(store, signal, () => backlog.read(store, { signal }));
-        if (read === undefined) return;
-        reached();
-        this.#see(read);
-        await this.#watch();
-      } catch (error) {
-        if (!isGap(error)) throw error;
-        backlog.forgetRevisions();
-      }
-    }
+  isBusyWith(id: string): boolean {
+    return this.#busy.has(id);
   }
 
-  /** Watches the keys without their values, which store.watch() cannot do. */
-  async #watch(): Promise<void> {
-    const { store, queue } = this.#place;
-    const backlog = this.#backlog;
-    const ends = linked(this.#ends.signal);
-    const settings = { ...KEYS_ONLY, startRevision: backlog.revision + 1, signal: ends.signal };
-    try {
-      for await (const { events } of BasicStore.backendOf(store).watch(
-        prefixRange(octets(queue.keys.prefix)),
-        settings,
-      )) {
-        const last = events.at(-1);
-        if (last !== undefined) this.#see(backlog.apply(events, last.keyValue.modRevision));
-        // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap.
-        if (backlog.isLacking) await this.#readMore();
-      }
-    } finally {
-      ends.abort();
-      ends.end();
-    }
+  see(response: DispatchResponse, isFirst: boolean): void {
+    this.#ownClaims.see(response, isFirst);
+    if (isFirst) for (const id of [...this.#attempts.keys(), ...this.#orphans]) this.#review(id);
+    for (const { id } of response.claims) this.#review(id);
   }
 
-  /** Reads what the backlog lacks of a long queue. The slots go on meanwhile, and the events wait. */
-  async #readMore(): Promise<void> {
-    const { store } = this.#place;
-    const { signal } = this.#ends;
-    const see = (changes: Changes): void => this.#see(changes);
-    await persist(store, signal, async () => {
-      await this.#backlog.lookUp(store, { signal }, see);
-      while (this.#backlog.isLacking) await this.#backlog.extend(store, { signal }, see);
-    });
+  /** Compares what the slots know of a job's claim with what the dispatcher has reported. */
+  #review(id: string): void {
+    const attempt = this.#attempts.get(id);
+    if (attempt !== undefined && this.#ownClaims.isLost(id, attempt.claim.revision)) attempt.lose();
+    if (this.#ownClaims.revisionOf(id) === undefined || this.#busy.has(id)) this.#orphans.delete(id);
+    else this.#orphans.add(id);
   }
 
-  #see({ entries, leftovers }: Changes): void {
-    for (const entry of entries) this.#review(entry);
-    for (let from = 0; from < leftovers.length; from += SWEPT_MAX) this.#sweep(leftovers.slice(from, from + SWEPT_MAX));
-    this.fill();
+  /** The lease for new jobs; undefined while none may start. */
+  get #lease(): Lease | undefined {
+    return this.#ends.signal.aborted ? undefined : this.#presence.lease;
   }
 
-  #sweep(marks: readonly KeyState[]): void {
-    this.#sweeping = this.#sweeping.then(() => this.#place.claims.sweep(marks, this.#ends.signal)).catch(this.#stop);
+  /** Begins to read the claim of an orphan, if there is one. */
+  #recover(): Promise<Claim | undefined> | undefined {
+    const [id] = this.#orphans;
+    const lease = id !== undefined && this.#isolation.isOpen ? this.#lease : undefined;
+    if (id === undefined || lease === undefined) return undefined;
+    const revision = this.#ownClaims.revisionOf(id);
+    this.#orphans.delete(id);
+    this.#busy.set(id, {});
+    this.#offers.drop(id);
+    return this.#place.claims.recover(id, lease).then((claim) => claim ?? void this.#release(id, revision));
   }
 
-  /** Decides whether a job is ready, or whether this worker has lost it. */
-  #review(entry: Entry): void {
-    const { claim } = entry;
-    if (entry.isBusy) {
-      const attempt = this.#attempts.get(entry);
-      const revision = attempt?.claim.revision ?? Number.POSITIVE_INFINITY;
-      if (this.#backlog.revision >= revision && claim?.createRevision !== revision) attempt?.lose();
-      return;
-    }
-    // A claim with this worker's lease stems from a request whose response was lost. No other worker can run that job.
-    const isFree = claim === undefined ? !entry.isDelayed : claim.lease === this.#presence.lease?.id;
-    const isNew = entry.changedRevision > entry.afterRevision && entry.modRevision !== entry.skippedRevision;
-    if (entry.isKnown && entry.addedRevision > 0 && isFree && isNew) this.#backlog.ready.add(entry);
-    else this.#backlog.ready.delete(entry);
-    this.#backlog.prune(entry);
+  /** Begins to claim the next job, if any may start now. */
+  #takeNext(): Promise<Claim | undefined> | undefined {
+    const choice = this.#choose(this.parallel - this.#slots.size);
+    return choice && this.#take(choice);
   }
 
-  /** Chooses the job to claim next, if any may start now. */
-  #choose(): Choice | undefined {
-    const isolation = this.#isolation;
-    const { lease } = this.#presence;
-    const isWorking = lease !== undefined && !this.#backlog.isPaused && !this.#ends.signal.aborted;
-    const first = isWorking ? this.#backlog.ready.at(0) : undefined;
-    const isSuspect = first !== undefined && this.#isSuspect(first);
+  #choose(freeSlots: number): Choice | undefined {
+    const [isolation, lease] = [this.#isolation, this.#lease];
+    const offer = lease && this.#offers.first(freeSlots);
+    const isSuspect = offer !== undefined && this.#isSuspect(offer);
     if (!isSuspect) isolation.withdraw(this);
-    if (first === undefined || lease === undefined) return undefined;
-    if (isSuspect ? !isolation.request(this, first) : !isolation.isOpen) return undefined;
-    const entry = isSuspect ? first : this.#near(first);
-    this.#backlog.ready.delete(entry);
-    entry.isBusy = true;
-    return choiceOf(entry, lease, isSuspect || isolation.isSingle);
+    if (offer === undefined || lease === undefined) return undefined;
+    if (isSuspect ? !isolation.request(this, offer) : !isolation.isOpen) return undefined;
+    const { id, modRevision, permit } = offer;
+    this.#offers.take(offer, this.#areJobsShort);
+    this.#busy.set(id, offer);
+    this.#orphans.delete(id);
+    const company = isSuspect || isolation.isSingle ? 'alone' : 'shared';
+    return { id, lease, company, crashes: offer, modRevision, permit };
   }
 
-  /** Returns the first ready job, or another of the same priority if this worker has lost races. */
-  #near(first: Entry): Entry {
-    if (this.#skipped === 0) return first;
-    const other = this.#backlog.ready.at(
-      Math.floor(this.#place.store.random() * Math.min(this.#skipped + 1, this.#backlog.ready.size)),
-    );
-    return other?.priority === first.priority && !this.#isSuspect(other) ? other : first;
-  }
-
-  #isSuspect(entry: Entry): boolean {
-    if (entry.alone === undefined && entry.shared === undefined) return false;
-    const { alone, shared } = crashesOf(entry);
+  #isSuspect({ alone, shared }: JobOffer): boolean {
     // The last attempt must run alone. A job with only one attempt does not run again, and so need not hold up the others.
     return alone + shared >= (this.#place.queue.attempts === SUSPECT_CRASHES ? SUSPECT_CRASHES - 1 : SUSPECT_CRASHES);
   }
 
-  /** Runs jobs in one slot, as long as each is done and another is ready. */
-  async #occupy(first: Choice): Promise<void> {
-    let claim = await this.#take(first);
+  /** Runs jobs in one slot, as long as each is done and another is on offer. */
+  async #occupy(first: Promise<Claim | undefined>): Promise<void> {
+    let claim = await first;
     while (claim !== undefined) claim = await this.#advance(claim);
   }
 
   /** Runs a job. If it is done, records that and claims the next one. */
   async #advance(claim: Claim): Promise<Claim | undefined> {
+    const { store, claims } = this.#place;
+    const begunMs = store.clock.nowMs();
     let next: Choice | undefined;
     let taken = 'apart' as Taken;
-    await this.#attempt(claim, async (job) => {
-      // The step ends the claim, which is no loss to the attempt.
-      this.#attempts.delete(claim.entry);
-      next = this.#choose();
-      if (next !== undefined) taken = await this.#steps.take({ claim, job, next });
-      if (taken === 'apart') await this.#place.claims.finish(claim, job);
+    this.#offers.claimed(claim.revision);
+    await this.#attempt(claim, async (done) => {
+      // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the job.
+      this.#attempts.delete(claim.id);
+      this.#areJobsShort = store.clock.nowMs() - begunMs < SHORT_MS;
+      // An orphan gets the slot first, or it would wait for the end of the backlog.
+      if (this.#orphans.size === 0) next = this.#choose(this.parallel - this.#slots.size + 1);
+      if (next !== undefined) taken = await this.#steps.take({ ...done, next });
+      if (taken === 'apart') await claims.finish(done);
     });
-    this.#release(claim, claim.revision);
+    this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
-    return taken === 'apart' ? await this.#take(next) : this.#raced(next, taken);
+    // The release may have left an offer or an orphan for another slot.
+    this.fill();
+    return taken === 'apart' ? await this.#take(next) : (taken ?? void this.#release(next.id));
   }
 
   async #take(choice: Choice): Promise<Claim | undefined> {
-    const { entry, lease } = choice;
+    const { claims } = this.#place;
     try {
-      return this.#raced(choice, await this.#place.claims.take(choice, this.#ends.signal));
+      const claim = await claims.take(choice, this.#ends.signal);
+      if (claim !== undefined) return claim;
     } catch (error) {
       const isInvalid = error instanceof StoreError && error.kind === 'invalid';
-      if (isInvalid && error.code === 'lease-not-found') this.#presence.lose(lease);
+      if (isInvalid && error.code === 'lease-not-found') this.#presence.lose(choice.lease);
       else if (isInvalid) this.#skip(choice, error);
-      else this.#stop(error);
-      this.#release(choice, entry.afterRevision);
-      return undefined;
+      else this.fail(error);
     }
-  }
-
-  /** Takes note of the result of a claim. A job that the worker did not get is not tried again until it changes. */
-  #raced(choice: Choice, claim: Claim | undefined): Claim | undefined {
-    const skipped = claim === undefined ? 2 * this.#skipped + 1 : this.#skipped - 1;
-    this.#skipped = Math.max(0, Math.min(skipped, SKIPPED_MAX));
-    if (claim === undefined) this.#release(choice, choice.changedRevision);
-    return claim;
+    return void this.#release(choice.id);
   }
 
   /** Runs a claimed job, and calls `finish` if it is done. */
-  async #attempt(claim: Claim, finish: (job: StoredJob) => Promise<void>): Promise<void> {
+  async #attempt(claim: Claim, finish: (done: Done) => Promise<void>): Promise<void> {
     const { claims } = this.#place;
-    const { entry } = claim;
+    const { id } = claim;
     const job = jobIn(claim.stored);
     try {
       if (job === undefined) this.#skip(claim, 'its value is not a job');
       if (job === undefined || this.#ends.signal.aborted) return await claims.giveBack(claim);
       const attempt = new Attempt(this.#place, claim);
-      this.#attempts.set(entry, attempt);
-      this.#review(entry);
-      await attempt.run(job, () => finish(job));
+      this.#attempts.set(id, attempt);
+      this.#review(id);
+      await attempt.run(job, finish);
     } catch (error) {
       await this.#drop(claim, error);
     } finally {
-      this.#attempts.get(entry)?.end();
-      this.#attempts.delete(entry);
+      this.#attempts.get(id)?.end();
+      this.#attempts.delete(id);
     }
   }
 
   /** Leaves a key as it is, because it may belong to the application. */
-  #skip({ entry, modRevision }: Choice, reason: unknown): void {
-    entry.skippedRevision = modRevision;
-    warn(`a worker skips the key ${shown(entry.id)} below ${this.#place.queue.keys.of('jobs', '')}`, reason);
+  #skip({ id, modRevision }: Choice, reason: unknown): void {
+    this.#offers.skip({ id, revision: modRevision });
+    warn(`a worker skips the key ${shown(id)} below ${this.#place.queue.keys.of('jobs', '')}`, reason);
   }
 
   async #drop(claim: Claim, error: unknown): Promise<void> {
     const { queue, claims } = this.#place;
-    warn(`the job ${shown(claim.entry.id)} of ${queue.keys.name} could not be recorded`, error);
-    await claims.drop(claim, Math.max(queue.retryAfterMs, DROPPED_MS)).catch(this.#stop);
+    warn(`the job ${shown(claim.id)} of ${queue.keys.name} could not be recorded`, error);
+    await claims.drop(claim, Math.max(queue.retryAfterMs, DROPPED_MS)).catch(this.fail);
   }
 
-  /** Ends the worker's dealings with a job. The backlog may lag, so the job counts as ready only after a change later than `revision`. */
-  #release({ entry }: Choice, revision: number): void {
-    entry.isBusy = false;
-    entry.afterRevision = revision;
-    this.#isolation.release(entry);
-    this.#review(entry);
+  /** Ends a slot's dealings with a job, and with the claim that was written at `revision`. */
+  #release(id: string, revision = 0): void {
+    this.#isolation.release(this.#busy.get(id) as object);
+    this.#busy.delete(id);
+    this.#ownClaims.end(id, revision);
+    this.#offers.release(id);
+    this.#review(id);
   }
-}
-
-/** `runsAlone` applies to a new claim. A claim that the worker holds already has its mark. */
-function choiceOf(entry: Entry, lease: Lease, runsAlone: boolean): Choice {
-  const heldRevision = entry.claim?.createRevision ?? 0;
-  const isAlone = heldRevision > 0 ? entry.alone?.modRevision === heldRevision : runsAlone;
-  const { modRevision, changedRevision } = entry;
-  const company = isAlone ? 'alone' : 'shared';
-  return { entry, lease, company, crashes: crashesOf(entry), modRevision, changedRevision, heldRevision };
-}
-
-const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };
-
-/** Counts a job's crashes. The start that belongs to a present claim is none. */
-function crashesOf({ alone, shared, claim }: Entry): Crashes {
-  if (alone === undefined && shared === undefined) return NO_CRASHES;
-  const count = (mark: KeyState | undefined): number =>
-    mark === undefined ? 0 : mark.version - (mark.modRevision === claim?.createRevision ? 1 : 0);
-  const wasAlone = count(alone) > 0 && (count(shared) === 0 || (alone?.modRevision ?? 0) > (shared?.modRevision ?? 0));
-  return { alone: count(alone), shared: count(shared), wasAlone: wasAlone && claim === undefined };
 }

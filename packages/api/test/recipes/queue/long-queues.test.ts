@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { op, Store } from '@quorate/api';
-import { Backlog } from '@quorate/api/recipes/queue/backlog';
+import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
 import { testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';

@@ -363,5 +363,5 @@ test('wrong options are refused with what is allowed', async () => {
   const store = testStore();
   assert.throws(() => store.queue('q', { retryAfterMaxMs: 5 }), /allowed: at least retryAfterMs, which is 10000/);
   await assert.rejects(store.queue('q').add(1, { priority: 0.5 }), /allowed: an integer from -1000000 to 1000000/);
-  assert.throws(() => store.queue('q').jobs({ state: 'done' as never }), /waiting/);
+  assert.throws(() => store.queue('q').jobs({ state: 'over' as never }), /waiting/);
 });

@@ -35,6 +35,7 @@ const READS: ReadonlySet<string> = new Set([
   'Leader',
   'Observe',
   'Watch',
+  'Dispatch',
 ]);
 
 /** The methods with which any user can cause long lines. */
@@ -254,7 +255,8 @@ function watched(
       duplex.onMessage((request) => {
         // Do not remember the request's fields for lease renewals. Several renewals can be in flight, so a permission error could be logged
         // with the fields of the wrong request.
-        if (name !== 'LeaseKeepAlive')
+        // Only the first request of a worker's stream names its queue.
+        if (name !== 'LeaseKeepAlive' && (name !== 'Dispatch' || about === undefined))
           about =
             audit.isOff === true
               ? undefined

@@ -110,6 +110,8 @@ const RIGHTS: Readonly<Record<string, Right>> = {
     }),
   },
   '/v3electionpb.Election/Resign': OPERATIONS,
+  // Only a stream's first request names the queue, so queue/queue.ts judges each message.
+  '/quoratepb.Queue/Dispatch': OPERATIONS,
 };
 
 /** Throws if the method is missing from RIGHTS. */

@@ -1,12 +1,10 @@
 /** Implements etcd's Watch service ([E18] to [E24]). Each stream gets its own WatchStream. */
 import { SERVICES, type WatchRequest, type WatchResponse } from '@quorate/proto';
 import { etcdFailure } from '../common/errors.js';
+import { whenLeaderless } from '../common/leaderless.js';
 import type { EtcdOwner } from '../common/owner.js';
 import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
 import { WatchStream } from './watch-stream.js';
-
-/** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
-const LEADERLESS_ELECTIONS = 3;
 
 export class WatchService {
   readonly #owner: EtcdOwner;
@@ -39,23 +37,6 @@ export class WatchService {
       end(etcdFailure(reason));
     };
     ends.push(this.#owner.onStop(() => sendAway('Stopped')));
-    if (needsLeader) ends.push(this.#whenLeaderless(() => sendAway('NoLeader')));
-  }
-
-  /**
-   * Calls the callback if there is no leader for several election timeouts (LEADERLESS_ELECTIONS). Returns a function that cancels the
-   * wait.
-   */
-  #whenLeaderless(lost: () => void): () => void {
-    const { door, settings } = this.#owner;
-    let timer: NodeJS.Timeout | undefined;
-    const end = door.onLeaderChange((leaderId) => {
-      clearTimeout(timer);
-      timer = leaderId === 0 ? setTimeout(lost, LEADERLESS_ELECTIONS * settings.electionMs) : undefined;
-    });
-    return () => {
-      clearTimeout(timer);
-      end();
-    };
+    if (needsLeader) ends.push(whenLeaderless(this.#owner, () => sendAway('NoLeader')));
   }
 }

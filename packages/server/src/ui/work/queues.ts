@@ -92,7 +92,7 @@ async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSig
   const found = await storedJobOf<string>(store, keys, id, { signal }, shownJobIn);
   if (found === undefined) return undefined;
   const { value: json, ...job } = found;
-  return { ...job, json, bytes: Buffer.byteLength(json) };
+  return { ...job, json, bytes: Buffer.byteLength(json) } as Job;
 }
 
 interface Candidates {

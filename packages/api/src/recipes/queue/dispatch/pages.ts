@@ -2,23 +2,25 @@
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
  * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
  *
- * Quorate leaves out the delayed jobs and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so
+ * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so
  * each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
-import type { CallOptions } from '../../arguments/call-options.js';
-import { prefixRange } from '../../arguments/selection.js';
-import { textOf } from '../../arguments/values.js';
-import { isTooLarge } from '../../common/errors.js';
-import { idOf, octets } from '../../common/octets.js';
-import type { KeyValue, RangeResult } from '../../store/backend.js';
-import { BasicStore } from '../../store/basic-store.js';
-import { Extension } from '../../store/extension.js';
-import { firstOf } from '../results.js';
-import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from './keys.js';
+import type { CallOptions } from '../../../arguments/call-options.js';
+import { prefixRange } from '../../../arguments/selection.js';
+import { textOf } from '../../../arguments/values.js';
+import { isTooLarge } from '../../../common/errors.js';
+import { idOf, octets } from '../../../common/octets.js';
+import type { KeyValue, RangeResult } from '../../../store/backend.js';
+import { BasicStore } from '../../../store/basic-store.js';
+import { Extension } from '../../../store/extension.js';
+import { firstOf } from '../../results.js';
+import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from '../keys.js';
 
 /** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */
-const DEADLINE_MS = 120_000;
+export const SORT_DEADLINE_MS = 120_000;
+/** Most pages into which a long queue is cut. The store sorts all jobs for each page, so this number bounds the cost of one job. */
+export const PAGES_MAX = 32;
 /** Most keys that one transaction reads. etcd allows 128 operations. */
 const GETS_MAX = 100;
 /** Fewest keys in one read of the priorities. */
@@ -71,7 +73,7 @@ export class Pages {
     this.#keys = keys;
     this.#size = size;
     this.#revision = revision;
-    this.#call = { deadlineMs: DEADLINE_MS, ...call };
+    this.#call = { deadlineMs: SORT_DEADLINE_MS, ...call };
   }
 
   /** Returns the priorities in use from `highest` downwards, as many as a page has jobs. */
@@ -87,9 +89,7 @@ export class Pages {
       if (found.length > 2 * this.#size) found = cut();
       const last = keyValues.at(-1);
       if (!more || last === undefined) return cut();
-      // The marks of a priority end at the next slash after its number.
-      const slash = last.key.indexOf(0x2f, range.key.length);
-      key = slash === -1 ? Uint8Array.of(...last.key, 0) : prefixRange(last.key.subarray(0, slash + 1)).rangeEnd;
+      key = afterFolder(last.key, range.key.length);
       limit = Math.min(Math.max(MARKS_MIN, 2 * seen.size), this.#size);
     }
   }
@@ -98,7 +98,7 @@ export class Pages {
   async page(priority: number, from: number, priorities: readonly number[]): Promise<Page> {
     const lower = priority === 0 ? priorities.filter((each) => each < 0) : [];
     const canFollow = lower.length <= FOLLOWED_PRIORITIES_MAX && priorities.length < this.#size;
-    const delays = await this.#passed([this.#keys.of('delays', '')]);
+    const delays = await this.#passed([this.#keys.of('delays', ''), this.#keys.behind('')]);
     const marks = await this.#passed(canFollow ? lower.map((each) => this.#keys.priority(each, '')) : []);
     // Few marks are cheaper to read than to look up for each job.
     const isFollowed = marks.count >= this.#size;
@@ -122,7 +122,11 @@ export class Pages {
     const job = await this.#store.kv.get(keys.of('jobs', id), this.#call);
     if (job === undefined || job.createRevision > this.#revision) return [];
     const priority = unparsedJobIn(job.value)?.priority ?? 0;
-    const others = await this.#get([keys.of('delays', id), ...(priority === 0 ? [] : [keys.priority(priority, id)])]);
+    const others = await this.#get([
+      keys.of('delays', id),
+      keys.behind(id),
+      ...(priority === 0 ? [] : [keys.priority(priority, id)]),
+    ]);
     return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
   }
 
@@ -231,6 +235,15 @@ export class Pages {
   #prefixOf(priority: number): string {
     return priority === 0 ? this.#keys.of('jobs', '') : this.#keys.priority(priority, '');
   }
+}
+
+/** Returns the first key after the folder that ends at the key's next slash from the index `from` on. */
+export function afterFolder(key: Uint8Array, from: number): Uint8Array {
+  const slash = key.indexOf(0x2f, from);
+  if (slash !== -1) return prefixRange(key.subarray(0, slash + 1)).rangeEnd;
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
 }
 
 /** Returns the revision that decides a job's turn within its priority. */

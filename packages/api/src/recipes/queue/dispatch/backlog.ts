@@ -1,15 +1,16 @@
 /**
- * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A worker chooses its next job
- * from the copy. The copy lags behind the store, so a claim compares everything that the choice relied on.
+ * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher offers jobs
+ * from the copy, which lags behind the store.
  *
  * The copy holds only the front of a long queue: the waiting jobs before its *horizon*, and the jobs with a claim or a crash. The horizon
  * moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that it may be ready.
  */
-import type { CallOptions } from '../../arguments/call-options.js';
-import type { WatchEvent } from '../../store/backend.js';
-import type { BasicStore } from '../../store/basic-store.js';
-import { type KeyName, type KeyState, type QueueKeys, stateOf } from './keys.js';
-import { Pages } from './pages.js';
+import type { JobRevision } from '@quorate/proto';
+import type { CallOptions } from '../../../arguments/call-options.js';
+import type { WatchEvent } from '../../../store/backend.js';
+import type { BasicStore } from '../../../store/basic-store.js';
+import { type KeyName, type KeyState, type QueueKeys, stateOf } from '../keys.js';
+import { PAGES_MAX, Pages } from './pages.js';
 import { byTurn, NOT_READY, type Rank, type Ranked, ReadyJobs } from './ready-jobs.js';
 
 /** Most jobs that are read at a time with their values. */
@@ -24,21 +25,18 @@ export class Entry implements Ranked {
   addedRevision = 0;
   /** Revision at which the job's value was last written. */
   modRevision = 0;
-  /** Revision of the last change that could affect a claim of this job. */
-  changedRevision = 0;
   priority = 0;
   isDelayed = false;
+  /** Whether the job waits for its turn in its group. */
+  isBehind = false;
   claim: KeyState | undefined;
   ranked: KeyState | undefined;
   alone: KeyState | undefined;
   shared: KeyState | undefined;
   place: number = NOT_READY;
-  /** The worker leaves the job alone until `changedRevision` exceeds this revision. */
-  afterRevision = 0;
-  /** The `modRevision` at which the worker has found that it cannot run this key. */
+  /** The `modRevision` at which a worker has found that it cannot run this key. */
   skippedRevision = 0;
-  /** True while the worker claims or runs the job. */
-  isBusy = false;
+  isOffered = false;
   /** False if only the claim and the crashes are certain, because the job's other keys have not been read. */
   isKnown: boolean;
 
@@ -51,6 +49,10 @@ export class Entry implements Ranked {
     return this.ranked?.modRevision ?? this.addedRevision;
   }
 
+  get isHeldBack(): boolean {
+    return this.isDelayed || this.isBehind;
+  }
+
   get isWaiting(): boolean {
     return this.addedRevision > 0 && this.claim === undefined && !this.isDelayed;
   }
@@ -60,24 +62,33 @@ export class Entry implements Ranked {
 export interface Changes {
   readonly entries: Iterable<Entry>;
   /** Marks that have outlived their job, because a process of release 0.3.0 has finished it. */
-  readonly leftovers: readonly KeyState[];
+  readonly leftovers: KeyState[];
+  /** The claims that have begun, and with the revision 0, those that have ended. */
+  readonly claims: (JobRevision & { readonly lease: bigint })[];
+  readonly permits: { readonly permit: number; readonly isTaken: boolean }[];
+  readonly groups: { readonly line: string; readonly hasTurn: boolean }[];
+}
+
+type See = (changes: Changes) => Promise<void>;
+
+function noChanges(): Changes {
+  return { entries: [], leftovers: [], claims: [], permits: [], groups: [] };
 }
 
 export class Backlog {
-  /** Number of jobs in a page. The store sorts the whole queue for each page, so pages are large. Tests lower the number. */
+  /** Fewest jobs in a page. Tests lower the number. */
   static pageJobs = 10_000;
   /** Revision up to which the copy is complete. */
   revision = 0;
   isPaused = false;
-  /** The jobs that the worker may claim. An entry is taken out before it changes, because a change may alter its rank. */
+  /** The jobs that may be offered. An entry is taken out before it changes, because a change may alter its rank. */
   readonly ready: ReadyJobs<Entry> = new ReadyJobs();
   readonly #keys: QueueKeys;
-  readonly #pageJobs: number;
-  readonly #isOwn: (claim: KeyState) => boolean;
+  #pageJobs: number;
   readonly #entries = new Map<string, Entry>();
-  /** The entries that must be read, because the worker may be able to run them. */
+  /** The entries that must be read, because they may be ready. */
   readonly #unknown = new Set<Entry>();
-  #leftovers: KeyState[] = [];
+  #changes = noChanges();
   /** True once a job may have no entry. */
   #isPartial = false;
   /** The rank from which waiting jobs may have no entry. */
@@ -86,14 +97,17 @@ export class Backlog {
   #readyMax: number;
 
   /** With Infinity as `pageJobs`, the copy is always whole. */
-  constructor(keys: QueueKeys, isOwn: (claim: KeyState) => boolean, pageJobs: number = Backlog.pageJobs) {
+  constructor(keys: QueueKeys, pageJobs: number = Backlog.pageJobs) {
     this.#keys = keys;
-    this.#isOwn = isOwn;
     this.#pageJobs = pageJobs;
     this.#readyMax = 2 * pageJobs;
   }
 
-  /** Reads the present state. The entries keep their identity, so that a worker can read again while it runs jobs. */
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  /** Reads the present state. Call this once, before everything else. */
   async read(store: BasicStore, call: CallOptions): Promise<Changes> {
     const keys = this.#keys;
     const [claims, jobs] = await Promise.all([
@@ -103,21 +117,11 @@ export class Backlog {
     ]);
     const { revision } = claims;
     const isLong = jobs.count > this.#pageJobs;
-    const prefixes = isLong
-      ? [keys.mark('alone', ''), keys.mark('shared', ''), keys.paused]
-      : [keys.of('jobs', ''), keys.of('delays', ''), keys.own];
+    const prefixes = [keys.mark('alone', ''), keys.mark('shared', ''), keys.paused, keys.permits];
+    if (!isLong) prefixes.push(keys.of('jobs', ''), keys.of('delays', ''), keys.behind(''), keys.priorities);
     const others = await Promise.all(
       prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call })),
     );
-    for (const entry of this.#entries.values()) {
-      this.ready.delete(entry);
-      Object.assign(entry, { addedRevision: 0, priority: 0, isDelayed: false, isKnown: !isLong });
-      entry.claim = entry.ranked = entry.alone = entry.shared = undefined;
-      // The pages bring back the jobs that are still there.
-      if (!entry.isBusy && isLong) this.#entries.delete(entry.id);
-    }
-    this.#unknown.clear();
-    this.isPaused = false;
     this.#isPartial = isLong;
     this.#horizon = isLong ? FRONT : undefined;
     for (const { keyValues } of [claims, ...others]) for (const found of keyValues) this.#see(stateOf(found), true);
@@ -130,21 +134,28 @@ export class Backlog {
   }
 
   /** Reads the jobs that events have named. No event may be applied meanwhile. */
-  async lookUp(store: BasicStore, call: CallOptions, see: (changes: Changes) => void): Promise<void> {
+  async lookUp(store: BasicStore, call: CallOptions, see: See): Promise<void> {
     const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
     while (this.#unknown.size > 0) {
       const entries: Entry[] = [];
       for (const entry of this.#unknown) if (entries.push(entry) === LOOKUPS_MAX) break;
       const jobs = await Promise.all(entries.map(({ id }) => pages.job(id)));
-      for (const entry of entries) Object.assign(entry, { addedRevision: 0, isDelayed: false, isKnown: true });
+      for (const entry of entries)
+        Object.assign(entry, { addedRevision: 0, isDelayed: false, isBehind: false, isKnown: true });
       for (const found of jobs.flat()) this.#see(found, true);
-      see(this.#loaded(entries));
+      await see(this.#changed(this.revision, entries));
     }
   }
 
   /** Moves the horizon on until enough jobs are ready, if few are. No event may be applied meanwhile. */
-  async extend(store: BasicStore, call: CallOptions, see: (changes: Changes) => void): Promise<void> {
+  async extend(store: BasicStore, call: CallOptions, see: See): Promise<void> {
     if (this.#horizon === undefined || !this.isLacking) return;
+    // The first page is short, so that the first job starts soon.
+    if (this.#horizon !== FRONT) {
+      const { count } = await store.kv.range({ prefix: this.#keys.of('jobs', ''), countOnly: true, ...call });
+      this.#pageJobs = Math.max(this.#pageJobs, Math.floor(count / PAGES_MAX));
+      this.#readyMax = 2 * this.#pageJobs;
+    }
     const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
     const priorities = await pages.priorities(this.#horizon.priority);
     for (const priority of priorities) {
@@ -153,16 +164,39 @@ export class Backlog {
         if (this.ready.size >= this.#pageJobs / 2) return;
         const { jobs, next } = await pages.page(priority, from, priorities);
         this.#horizon = next === undefined ? { priority: priority - 1, turn: 0 } : { priority, turn: next };
-        see(this.#loaded(jobs.flatMap((job) => this.#admit(job) ?? [])));
+        await see(
+          this.#changed(
+            this.revision,
+            jobs.flatMap((job) => this.#admit(job) ?? []),
+          ),
+        );
         from = next;
       }
     }
     if (priorities.length < this.#pageJobs) this.#horizon = undefined;
   }
 
-  /** Forgets which jobs the worker leaves alone. After a restore, the revisions that say so may lie far in the future. */
-  forgetRevisions(): void {
-    for (const entry of this.#entries.values()) entry.afterRevision = entry.skippedRevision = 0;
+  *claimsOf(lease: bigint): Generator<JobRevision> {
+    for (const { id, claim } of this.#entries.values())
+      if (claim?.lease === lease) yield { id, revision: claim.createRevision };
+  }
+
+  /** Leaves a key alone until its value changes. */
+  skip(id: string, modRevision: number): void {
+    const entry = this.#entries.get(id);
+    if (entry === undefined) return;
+    entry.skippedRevision = modRevision;
+    this.review(entry);
+  }
+
+  /** Decides whether a job is ready, and whether its entry is kept. */
+  review(entry: Entry): void {
+    // A job that has been pruned and read again has a new entry.
+    if (this.#entries.get(entry.id) !== entry) return;
+    const isFree = entry.isKnown && entry.isWaiting && !entry.isBehind && !entry.isOffered;
+    if (isFree && entry.modRevision !== entry.skippedRevision) this.ready.add(entry);
+    else this.ready.delete(entry);
+    this.prune(entry);
   }
 
   /** Applies the events of whole revisions. */
@@ -180,10 +214,11 @@ export class Backlog {
 
   /** Drops an entry that has no keys left, or whose turn is far away. */
   prune(entry: Entry): void {
-    if (entry.isBusy || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unknown.has(entry)) return;
-    if (entry.isKnown && (entry.addedRevision > 0 || entry.isDelayed)) {
+    if (entry.isOffered || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unknown.has(entry))
+      return;
+    if (entry.isKnown && (entry.addedRevision > 0 || entry.isHeldBack)) {
       const isBeyond = this.#horizon !== undefined && byTurn(entry, this.#horizon) >= 0;
-      if (!(entry.isDelayed ? this.#entries.size > this.#pageJobs : isBeyond)) return;
+      if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : isBeyond)) return;
       this.#isPartial = true;
     }
     this.ready.delete(entry);
@@ -211,25 +246,19 @@ export class Backlog {
     return entry;
   }
 
-  #loaded(entries: readonly Entry[]): Changes {
-    for (const entry of entries) entry.changedRevision = this.revision;
-    return this.#changed(this.revision, entries);
-  }
-
   /** Completes a change of `some` entries, or of all. */
   #changed(revision: number, some: Iterable<Entry> | undefined): Changes {
     this.revision = revision;
     const entries = some ?? [...this.#entries.values()];
     for (const entry of entries) {
-      if (some === undefined) entry.changedRevision = revision;
       if (entry.isKnown) this.#dropLeftovers(entry);
-      const mayRun = entry.claim === undefined ? !entry.isDelayed : this.#isOwn(entry.claim);
+      const mayRun = entry.claim === undefined && !entry.isHeldBack;
       if (!entry.isKnown && mayRun) this.#unknown.add(entry);
       else this.#unknown.delete(entry);
     }
-    const leftovers = this.#leftovers;
-    this.#leftovers = [];
-    return { entries, leftovers };
+    const changes = { ...this.#changes, entries };
+    this.#changes = noChanges();
+    return changes;
   }
 
   #see(found: KeyState, exists: boolean): Entry | 'pause' | undefined {
@@ -238,20 +267,35 @@ export class Backlog {
       return 'pause';
     }
     const name = this.#keys.parse(found.key);
-    if (name === undefined) return undefined;
+    if (name === undefined) return void this.#seeOther(found.key, exists);
     let entry = this.#entries.get(name.id);
     if (entry === undefined) {
       entry = new Entry(name.id, !this.#isPartial);
       this.#entries.set(name.id, entry);
     }
     this.ready.delete(entry);
-    entry.changedRevision = found.modRevision;
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isKnown = true;
-    // A page that was read after the delay had ended may have taken the job for one without a priority.
-    if (name.kind === 'delays' && !exists && !entry.isDelayed && entry.addedRevision > 0) entry.isKnown = false;
+    // A page that was read after the wait had ended may have taken the job for one without a priority.
+    const isMissed = name.kind === 'delays' ? !entry.isDelayed : name.kind === 'behind' && !entry.isBehind;
+    if (isMissed && !exists && entry.addedRevision > 0) entry.isKnown = false;
     this.#record(entry, name, exists ? found : undefined);
     return entry;
+  }
+
+  #seeOther(key: string, exists: boolean): void {
+    const { permits } = this.#keys;
+    const line = this.#keys.lineIn(key);
+    if (line !== undefined) this.#changes.groups.push({ line, hasTurn: exists && key === line });
+    else if (key.startsWith(permits))
+      this.#changes.permits.push({ permit: Number(key.slice(permits.length)), isTaken: exists });
+  }
+
+  #claim(entry: Entry, found: KeyState | undefined): void {
+    const { id, claim } = entry;
+    if (claim !== undefined) this.#changes.claims.push({ id, revision: 0, lease: claim.lease });
+    if (found !== undefined) this.#changes.claims.push({ id, revision: found.createRevision, lease: found.lease });
+    entry.claim = found;
   }
 
   #record(entry: Entry, { kind, priority }: KeyName, found: KeyState | undefined): void {
@@ -259,14 +303,15 @@ export class Backlog {
       entry.addedRevision = found?.createRevision ?? 0;
       entry.modRevision = found?.modRevision ?? 0;
     } else if (kind === 'delays') entry.isDelayed = found !== undefined;
-    else if (kind === 'claims') entry.claim = found;
+    else if (kind === 'behind') entry.isBehind = found !== undefined;
+    else if (kind === 'claims') this.#claim(entry, found);
     else if (kind !== 'priority') entry[kind] = found;
     else if (priority === entry.priority) this.#rank(entry, found, found === undefined ? 0 : priority);
     else if (found !== undefined) {
       // A job has two such marks if its id was used before. The newer mark counts.
       const isNewer = found.modRevision > (entry.ranked?.modRevision ?? 0);
       const older = isNewer ? entry.ranked : found;
-      if (older !== undefined) this.#leftovers.push(older);
+      if (older !== undefined) this.#changes.leftovers.push(older);
       if (isNewer) this.#rank(entry, found, priority);
     }
   }
@@ -281,15 +326,15 @@ export class Backlog {
     const { ranked, alone, shared, addedRevision } = entry;
     const isLeft = (revision: number): boolean => addedRevision === 0 || revision < addedRevision;
     if (ranked !== undefined && addedRevision === 0) {
-      this.#leftovers.push(ranked);
+      this.#changes.leftovers.push(ranked);
       this.#rank(entry, undefined, 0);
     }
     if (alone !== undefined && isLeft(alone.createRevision)) {
-      this.#leftovers.push(alone);
+      this.#changes.leftovers.push(alone);
       entry.alone = undefined;
     }
     if (shared !== undefined && isLeft(shared.createRevision)) {
-      this.#leftovers.push(shared);
+      this.#changes.leftovers.push(shared);
       entry.shared = undefined;
     }
   }

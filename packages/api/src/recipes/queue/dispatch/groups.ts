@@ -1,0 +1,202 @@
+/**
+ * Gives the jobs of each group their turns. A job with a group is added *behind*, which hides it like a delay, and gets a *place* in its
+ * group's *line*. When a group has no `turn` key, one transaction writes that key and releases the first job in the line. The job is then
+ * like any other, and its end deletes the `turn` key. keys.ts lists the keys.
+ *
+ * New jobs join at the back of a line. A dispatcher that lags is therefore late, but never wrong about which job is first.
+ */
+import type { MessageInit, RangeRequest } from '@quorate/proto';
+import { prefixRange } from '../../../arguments/selection.js';
+import { textOf } from '../../../arguments/values.js';
+import { isTooLarge } from '../../../common/errors.js';
+import { octets } from '../../../common/octets.js';
+import { onAbort } from '../../../common/signals.js';
+import type { KeyValue, Operation, RangeResult } from '../../../store/backend.js';
+import { BasicStore } from '../../../store/basic-store.js';
+import { op, when } from '../../../store/operations.js';
+import { commit } from '../../reserve.js';
+import { isPassingSomeDay, persist } from '../../retry.js';
+import type { QueueKeys } from '../keys.js';
+import { afterFolder, PAGES_MAX, SORT_DEADLINE_MS } from './pages.js';
+
+/** Most changed groups in one transaction, and most that a scan adds to them. */
+const BATCH_MAX = 32;
+/** Most changed groups that are remembered. A scan finds the others. */
+const CHANGED_MAX = 10_000;
+/** Most places of a line that is read whole for each turn. */
+const SHORT_PLACES_MAX = 8;
+/** Most lines whose fronts are kept. Beyond that, only those of very long lines are. */
+const FRONTS_MAX = 1_000;
+/** Shortest pause in milliseconds between two scans of all groups, and the pause as a multiple of a scan's duration. */
+const SCAN_PAUSE_MS = 60_000;
+const SCAN_PAUSE_FACTOR = 20;
+
+interface Place {
+  readonly id: string;
+  readonly revision: number;
+}
+
+export class Groups {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  readonly #signal: AbortSignal;
+  /** The lines that may lack a turn. */
+  readonly #changed = new Set<string>();
+  /** The first places of long lines, last first. Some may have gone since. */
+  readonly #fronts = new Map<string, Place[]>();
+  #frontPlaces = 0;
+  /** The key at which the running scan goes on. */
+  #scanFrom: Uint8Array | undefined;
+  #isScanDue = true;
+  #scanBegunMs = 0;
+  #scanPauseMs = SCAN_PAUSE_MS;
+  #stopTimer: (() => void) | undefined;
+  #wake: () => void = () => {};
+
+  constructor(store: BasicStore, keys: QueueKeys, signal: AbortSignal) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#signal = signal;
+  }
+
+  /** Number of records in memory. */
+  get size(): number {
+    return this.#changed.size + this.#frontPlaces;
+  }
+
+  /** Reports a change of a line. `hasTurn` says that the change has written the line's `turn` key. */
+  see(line: string, hasTurn: boolean): void {
+    if (hasTurn) this.#changed.delete(line);
+    else if (this.#changed.size < CHANGED_MAX) this.#changed.add(line);
+    else this.#isScanDue = true;
+    this.#wake();
+  }
+
+  async run(): Promise<void> {
+    const [store, signal] = [this.#store, this.#signal];
+    onAbort(signal, () => this.#wake());
+    let hasLines = false;
+    while (!signal.aborted) {
+      const lines = new Set(await persist(store, signal, () => this.#scan()));
+      const linesMax = lines.size + BATCH_MAX;
+      for (const line of this.#changed) {
+        this.#changed.delete(line);
+        if (lines.add(line).size === linesMax) break;
+      }
+      hasLines ||= lines.size > 0;
+      await persist(store, signal, () => this.#advance([...lines]), isPassingSomeDay);
+      if (this.#scanFrom !== undefined || this.#isScanDue) continue;
+      if (hasLines) this.#scanLater();
+      hasLines = false;
+      if (this.#changed.size === 0 && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
+    }
+    this.#stopTimer?.();
+  }
+
+  /** An earlier release's remove() deletes a job but not its turn, and that deletion names no group. Only a scan finds such a turn. */
+  #scanLater(): void {
+    const scan = (): void => {
+      this.#stopTimer = undefined;
+      this.#isScanDue = true;
+      this.#wake();
+    };
+    this.#stopTimer ??= this.#store.clock.after(this.#scanPauseMs, scan, true);
+  }
+
+  /** Returns the next lines of the scan, if one is running or due. The scan jumps over the rest of a long line. */
+  async #scan(): Promise<readonly string[]> {
+    const { clock } = this.#store;
+    const all = prefixRange(octets(this.#keys.groups));
+    if (this.#scanFrom === undefined) {
+      if (!this.#isScanDue) return [];
+      this.#isScanDue = false;
+      this.#scanFrom = all.key;
+      this.#scanBegunMs = clock.nowMs();
+    }
+    const { keyValues, more } = await this.#range({ ...all, key: this.#scanFrom, limit: BATCH_MAX, keysOnly: true });
+    const last = more ? keyValues.at(-1)?.key : undefined;
+    this.#scanFrom = last && afterFolder(last, all.key.length);
+    this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (clock.nowMs() - this.#scanBegunMs));
+    return keyValues.flatMap(({ key }) => this.#keys.lineIn(textOf(key)) ?? []);
+  }
+
+  /** A step whose condition is false needs no repetition: the change that made it false is reported to see(). */
+  async #advance(lines: readonly string[]): Promise<void> {
+    const steps = (await Promise.all(lines.map((line) => this.#stepOf(line)))).filter((step) => step !== undefined);
+    if (steps.length === 0) return;
+    await commit(this.#store, [], steps).catch(async (error: unknown) => {
+      // The server may have lower limits than etcd's defaults.
+      if (!isTooLarge(error)) throw error;
+      for (const step of steps) await commit(this.#store, [], [step]);
+    });
+  }
+
+  /** Returns the write that moves a line on, unless the line is empty or one of its jobs has its turn. */
+  async #stepOf(line: string): Promise<Operation | undefined> {
+    const keys = this.#keys;
+    const read = await this.#range({ ...prefixRange(octets(line)), limit: SHORT_PLACES_MAX });
+    const [turn] = read.keyValues;
+    if (turn !== undefined && textOf(turn.key) === line) {
+      const id = textOf(turn.value);
+      const [job, behind] = await Promise.all([keys.of('jobs', id), keys.behind(id)].map(this.#revisionOf));
+      if (job !== 0 && behind === 0) return undefined;
+      return op.txn([when.modRevision(line, '=', turn.modRevision)], [op.delete(line)]);
+    }
+    if (!read.more) this.#keepFront(line, []);
+    const first = read.more ? await this.#firstOfLong(line, read.count) : inOrder(line, read.keyValues)[0];
+    if (first === undefined) return undefined;
+    const { id, revision } = first;
+    return op.txn(
+      [when.absent(line), when.modRevision(line + id, '=', revision)],
+      [
+        op.delete(line + id),
+        op.delete(keys.behind(id)),
+        op.txn([when.exists(keys.of('jobs', id))], [op.put(line, id)]),
+      ],
+    );
+  }
+
+  /** The store sorts the whole line for each page, so a page is a fixed share of the line. */
+  async #firstOfLong(line: string, count: number): Promise<Place | undefined> {
+    const kept = this.#fronts.get(line) ?? [];
+    for (let first = kept.at(-1); first !== undefined; first = kept.at(-1)) {
+      if ((await this.#revisionOf(line + first.id)) === first.revision) return first;
+      // A repetition after an error may overlap the reads of the failed round.
+      if (kept.at(-1) !== first || this.#fronts.get(line) !== kept) break;
+      kept.pop();
+      this.#frontPlaces -= 1;
+    }
+    const places = { ...prefixRange(octets(line)), key: octets(`${line}\0`) };
+    const limit = SHORT_PLACES_MAX + Math.floor(count / PAGES_MAX);
+    const oldest = await this.#range({ ...places, sortTarget: 'MOD', sortOrder: 'ASCEND', limit, keysOnly: true });
+    const maxModRevision = oldest.keyValues.at(-1)?.modRevision;
+    if (maxModRevision === undefined) return undefined;
+    // The limit may have cut through the jobs of one transaction, which only their values put in order.
+    const front = inOrder(line, (await this.#range({ ...places, maxModRevision })).keyValues).slice(0, limit);
+    this.#keepFront(line, this.#fronts.size < FRONTS_MAX || count > FRONTS_MAX ? front.toReversed() : []);
+    return front[0];
+  }
+
+  #keepFront(line: string, front: Place[]): void {
+    this.#frontPlaces += front.length - (this.#fronts.get(line)?.length ?? 0);
+    if (front.length === 0) this.#fronts.delete(line);
+    else this.#fronts.set(line, front);
+  }
+
+  readonly #revisionOf = async (key: string): Promise<number> =>
+    (await this.#range({ key: octets(key), keysOnly: true })).keyValues[0]?.modRevision ?? 0;
+
+  #range(request: MessageInit<RangeRequest>): Promise<RangeResult> {
+    return BasicStore.backendOf(this.#store).range(request, { signal: this.#signal, deadlineMs: SORT_DEADLINE_MS });
+  }
+}
+
+function inOrder(line: string, places: readonly KeyValue[]): readonly Place[] {
+  return places
+    .map(({ key, modRevision, value }) => ({
+      id: textOf(key).slice(line.length),
+      revision: modRevision,
+      sequence: Number(textOf(value)),
+    }))
+    .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
+}

@@ -1,0 +1,216 @@
+/** A worker's side of the conversation with a dispatcher: finds one, asks it for jobs, and holds its offers until slots take them. */
+import type { DispatchResponse, JobOffer, JobRevision } from '@quorate/proto';
+import { backoffMs, jittered } from '../../common/backoff.js';
+import { pause } from '../../common/clock.js';
+import { type Linked, linked } from '../../common/signals.js';
+import type { Applicant, Ask } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { dispatchHere } from './dispatch/dispatcher.js';
+
+/** Milliseconds for which an offer waits for a slot. Another worker may be idle by then, or a more urgent job ready. */
+const HELD_MS = 100;
+/** Pause in milliseconds before the member is asked again. It doubles with each failure. */
+const PAUSE_MS = 25;
+const PAUSE_MS_MAX = 5_000;
+/** Number of failures in a row after which a worker dispatches for itself. A proxy may forward only etcd's own services. */
+const FAILURES_MAX = 8;
+/** Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have room by then. */
+const REFUSED_MS = 600_000;
+
+export interface OffersOwner {
+  readonly parallel: number;
+  /** Whether a slot is still occupied with the job. */
+  isBusyWith(id: string): boolean;
+  /** Takes note of the claims in a response. */
+  see(response: DispatchResponse, isFirst: boolean): void;
+  fill(): void;
+  fail(error: unknown): void;
+}
+
+/** The conversation with one dispatcher. */
+interface Link {
+  readonly ask: Ask;
+  readonly isRemote: boolean;
+  /** Number of offers that the dispatcher owes. */
+  wanted: number;
+  claimedRevision: number;
+  unsent: { wanted: number; spares: number; returned: string[]; skipped: JobRevision[] } | undefined;
+}
+
+type Application = Omit<Applicant, 'receive'>;
+
+export class Offers {
+  readonly #store: BasicStore;
+  readonly #owner: OffersOwner;
+  /** The offers that wait for a slot, oldest first. */
+  readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number }>();
+  /** The offers that wait for the worker's previous attempt at the same job to end. */
+  readonly #early = new Map<string, JobOffer>();
+  /** The id of the offer that has a free slot, but may not start yet (isolation.ts). */
+  #awaited: string | undefined;
+  #link: Link | undefined;
+  #isAsking = false;
+  #hasTimer = false;
+
+  constructor(store: BasicStore, owner: OffersOwner) {
+    this.#store = store;
+    this.#owner = owner;
+  }
+
+  /** Keeps in touch with a dispatcher until the signal is aborted: the member's if possible, and else one in this process. */
+  async follow(application: Application, signal: AbortSignal): Promise<void> {
+    const store = this.#store;
+    const { dispatch } = BasicStore.backendOf(store);
+    if (dispatch === undefined) return await this.#followHere(application, signal);
+    let here: Linked | undefined;
+    let failures = 0;
+    const reached = (): void => {
+      here?.abort();
+      here?.end();
+      here = undefined;
+      failures = 0;
+    };
+    while (!signal.aborted) {
+      const isRefused = await this.#converse(application, true, signal, dispatch, reached).then(
+        () => false,
+        () => true,
+      );
+      if (here === undefined && (isRefused || failures >= FAILURES_MAX)) {
+        here = linked(signal);
+        this.#followHere(application, here.signal).catch((error: unknown) => this.#owner.fail(error));
+      }
+      const pauseMs = isRefused ? REFUSED_MS : backoffMs(failures++, PAUSE_MS, PAUSE_MS_MAX);
+      await pause(store.clock, jittered(pauseMs, store.random()), signal);
+    }
+  }
+
+  /** Returns the offer to use next. If there is none, asks for enough to fill `freeSlots`. A dispatcher in this process responds at once. */
+  first(freeSlots: number): JobOffer | undefined {
+    const link = this.#link;
+    if (link !== undefined && this.#held.size === 0 && freeSlots > link.wanted) {
+      this.#requestOf(link).wanted += freeSlots - link.wanted;
+      link.wanted = freeSlots;
+      this.#isAsking = true;
+      if (!link.isRemote) this.#send(link);
+      this.#isAsking = false;
+    }
+    const offer = this.#held.values().next().value?.offer;
+    this.#awaited = offer?.id;
+    return offer;
+  }
+
+  /** Removes the first offer. If jobs are short, asks for a spare, so that the slot knows its next job without a further round trip. */
+  take({ id, permit }: JobOffer, areJobsShort: boolean): void {
+    const link = this.#link;
+    this.#held.delete(id);
+    this.#awaited = undefined;
+    if (link?.isRemote && areJobsShort && permit === 0 && this.#held.size < this.#owner.parallel)
+      this.#requestOf(link).spares += 1;
+  }
+
+  drop(id: string): void {
+    this.#held.delete(id);
+    this.#early.delete(id);
+  }
+
+  claimed(revision: number): void {
+    if (this.#link !== undefined) this.#link.claimedRevision = revision;
+  }
+
+  /** Reports that no slot is occupied with the job any more. */
+  release(id: string): void {
+    const offer = this.#early.get(id);
+    this.#early.delete(id);
+    if (offer !== undefined) this.#hold(offer);
+  }
+
+  skip(job: JobRevision): void {
+    if (this.#link !== undefined) this.#requestOf(this.#link).skipped.push(job);
+  }
+
+  async #followHere(application: Application, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted)
+      await this.#converse(application, false, signal, (worker) => dispatchHere(this.#store, worker, signal));
+  }
+
+  async #converse(
+    application: Application,
+    isRemote: boolean,
+    signal: AbortSignal,
+    dispatch: (worker: Applicant, signal: AbortSignal) => Promise<void>,
+    reached?: () => void,
+  ): Promise<void> {
+    let link: Link | undefined;
+    const receive = (response: DispatchResponse, ask: Ask): void => {
+      if (signal.aborted) return;
+      const isFirst = link === undefined;
+      link ??= { ask, isRemote, wanted: 0, claimedRevision: 0, unsent: undefined };
+      if (isFirst) {
+        reached?.();
+        this.#switchTo(link);
+      }
+      link.wanted -= response.offers.length;
+      this.#receive(response, isFirst);
+    };
+    try {
+      await dispatch({ ...application, receive }, signal);
+    } finally {
+      if (link === this.#link) this.#switchTo(undefined);
+    }
+  }
+
+  #switchTo(link: Link | undefined): void {
+    this.#link = link;
+    this.#held.clear();
+    this.#early.clear();
+  }
+
+  #receive(response: DispatchResponse, isFirst: boolean): void {
+    for (const id of response.withdrawn) this.drop(id);
+    for (const offers of [response.offers, response.spares]) for (const offer of offers) this.#hold(offer);
+    this.#owner.see(response, isFirst);
+    // The worker is in the middle of a choice while it asks.
+    if (this.#isAsking) void Promise.resolve().then(() => this.#owner.fill());
+    else this.#owner.fill();
+  }
+
+  #hold(offer: JobOffer): void {
+    if (this.#owner.isBusyWith(offer.id)) return void this.#early.set(offer.id, offer);
+    this.#held.set(offer.id, { offer, sinceMs: this.#store.clock.nowMs() });
+    this.#returnAfter(HELD_MS);
+  }
+
+  #returnAfter(delayMs: number): void {
+    if (this.#hasTimer) return;
+    this.#hasTimer = true;
+    this.#store.clock.after(delayMs, () => this.#returnStale(), true);
+  }
+
+  /** All offers go back together, so that no younger job overtakes a returned one. */
+  #returnStale(): void {
+    this.#hasTimer = false;
+    const waiting = [...this.#held.values()].filter(({ offer }) => offer.id !== this.#awaited);
+    if (waiting[0] === undefined || this.#link === undefined) return;
+    const leftMs = Math.floor(waiting[0].sinceMs + HELD_MS - this.#store.clock.nowMs());
+    if (leftMs > 0) return this.#returnAfter(leftMs);
+    for (const { offer } of waiting) {
+      this.#held.delete(offer.id);
+      this.#requestOf(this.#link).returned.push(offer.id);
+    }
+  }
+
+  /** Returns the next request, which gathers what all slots have to say at this moment. */
+  #requestOf(link: Link): NonNullable<Link['unsent']> {
+    if (link.unsent === undefined) {
+      link.unsent = { wanted: 0, spares: 0, returned: [], skipped: [] };
+      void Promise.resolve().then(() => this.#send(link));
+    }
+    return link.unsent;
+  }
+
+  #send(link: Link): void {
+    const { unsent, claimedRevision } = link;
+    link.unsent = undefined;
+    if (unsent !== undefined) link.ask({ ...unsent, claimedRevision });
+  }
+}

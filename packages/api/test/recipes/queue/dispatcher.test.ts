@@ -1,0 +1,87 @@
+/** Tests how jobs reach workers that share a dispatcher, under a virtual clock. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Store } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+import { clientOf, wait } from './fleet.js';
+
+test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {
+  const store = testStore();
+  const clients = Array.from({ length: 16 }, () => clientOf(store));
+  const runs: number[] = [];
+  for (const [at, client] of clients.entries()) void client.queue('q').work(() => runs.push(at));
+  await store.clock.advance(10);
+  const writes = clients.map((client) => t.mock.method(Store.backendOf(client), 'txn').mock);
+  for (let job = 0; job < 16; job += 1) {
+    await store.queue('q').add(job);
+    await store.clock.advance(10);
+  }
+  assert.deepEqual([new Set(runs).size, writes.flatMap(({ calls }) => calls).length], [16, 32]);
+});
+
+test('a job that is offered to a frozen worker soon goes to another, with its only attempt', async () => {
+  const store = testStore();
+  const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as string[]];
+  for (const [name, client] of Object.entries({ frozen, sound })) {
+    void client.queue('q', { attempts: 1 }).work(({ attempt }) => runs.push(`${name} ${attempt}`));
+    await store.clock.advance(10);
+  }
+  frozen.pause();
+  await store.queue('q').add(1);
+  await store.clock.advance(400);
+  assert.equal(runs.length, 0);
+  await store.clock.advance(400);
+  frozen.resume();
+  await store.clock.advance(1_000);
+  assert.deepEqual(runs, ['sound 1']);
+});
+
+test('a worker gives its spare back when a job takes long, so that an urgent job is next', async () => {
+  const store = testStore();
+  const [client, queue, runs] = [clientOf(store), store.queue<string>('q'), [] as string[]];
+  await queue.addMany(['a', 'b', 'long', 'c', 'd'].map((value) => ({ value })));
+  void client.queue<string>('q').work(({ value }) => runs.push(value) && wait(client, value === 'long' ? 300 : 2));
+  await store.clock.advance(100);
+  await queue.add('urgent', { priority: 1 });
+  await store.clock.advance(300);
+  assert.deepEqual(runs, ['a', 'b', 'long', 'urgent', 'c', 'd']);
+});
+
+test('a worker dispatches for itself while its member refuses or cannot be reached, and asks again', async (t) => {
+  for (const failure of [() => Promise.reject(new Error('unknown service')), () => Promise.resolve()]) {
+    const store = testStore();
+    const client = clientOf(store);
+    const backend = Store.backendOf(client);
+    const { dispatch = assert.fail } = backend;
+    let [isServed, runs] = [false, 0];
+    Object.assign(backend, { dispatch: (...given: [never, never]) => (isServed ? dispatch(...given) : failure()) });
+    const watches = t.mock.method(backend, 'watch').mock;
+    void client.queue('q').work(() => (runs += 1), { ttlMs: 3_600_000 });
+    for (const [waitMs, expected] of [
+      [20_000, [1, false]],
+      [1_000_000, [2, true]],
+    ] as const) {
+      await store.clock.advance(waitMs);
+      await store.queue('q').add(1);
+      await store.clock.advance(10);
+      assert.deepEqual([runs, watches.calls[0]?.arguments[1].signal.aborted], expected);
+      isServed = true;
+    }
+  }
+});
+
+test("the removal of a running job reaches its handler's signal", async () => {
+  const store = testStore();
+  const signals: AbortSignal[] = [];
+  void clientOf(store)
+    .queue('q')
+    .work((_, { signal }) => new Promise(() => signals.push(signal)), { parallel: 2 });
+  for (const id of ['a', 'b']) await store.queue('q').add(1, { id });
+  await store.clock.advance(10);
+  await store.queue('q').remove('b');
+  await store.clock.advance(10);
+  assert.deepEqual(
+    signals.map(({ aborted }) => aborted),
+    [false, true],
+  );
+});

@@ -1,0 +1,100 @@
+/** Tests groups, the rate limit, and putting a job off, under a virtual clock. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { JobError } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+import { PLACES, wait } from './fleet.js';
+
+for (const [place, processOf] of Object.entries(PLACES)) {
+  test(`a group runs one job at a time, in order, and delays no other, with a dispatcher ${place}`, async () => {
+    const store = testStore();
+    const queue = store.queue<number>('q');
+    const values = Array.from({ length: 50 }, (_, value) => value);
+    // Neither the ids nor the priorities give the order.
+    await queue.addMany(values.map((value) => ({ value, group: 'a', id: String(99 - value), priority: value % 3 })));
+    await queue.add(-1, { group: 'a/b' });
+    const events: number[] = [];
+    for (const process of [processOf(store), processOf(store)]) {
+      const handler = ({ value }: { value: number }) =>
+        events.push(value) && wait(process, 100).then(() => events.push(value));
+      void process.queue<number>('q').work(handler, { parallel: 3 });
+    }
+    await store.clock.advance(50);
+    assert.deepEqual(new Set(events), new Set([0, -1]));
+    await store.clock.advance(6_000);
+    assert.deepEqual(
+      events.filter((value) => value >= 0),
+      values.flatMap((value) => [value, value]),
+    );
+    assert.equal((await store.kv.range({ from: 'q/.queue/behind', to: 'q/.queue/q' })).count, 0);
+  });
+
+  test(`a rate limit holds across workers and costs no attempt, with a dispatcher ${place}`, async () => {
+    const store = testStore();
+    await store.queue('q').addMany(Array.from({ length: 50 }, (_, value) => ({ value })));
+    const [begunMs, minutes] = [store.clock.nowMs(), [] as number[]];
+    const options = { attempts: 1, rateLimit: { count: 10, perMs: 60_000 } };
+    const handler = () => minutes.push(Math.floor((store.clock.nowMs() - begunMs) / 60_000));
+    for (const _ of [1, 2, 3]) void processOf(store).queue('q', options).work(handler, { parallel: 8, ttlMs: 600_000 });
+    await store.clock.advance(245_000);
+    assert.deepEqual(
+      minutes,
+      Array.from({ length: 50 }, (_, at) => Math.floor(at / 10)),
+    );
+    assert.deepEqual((await store.queue('q').workers())[0]?.rateLimit, options.rateLimit);
+  });
+}
+
+test('a delay and a retry hold a group up, a failed job lets it go on, and retry() joins at the back', async () => {
+  await using store = testStore();
+  const [queue, runs] = [store.queue('q', { attempts: 2, retryAfterMs: 1_000 }), [] as string[]];
+  for (const id of ['bad', 'removed', 'late', 'last'])
+    await queue.add(1, { id, group: 'g', delayMs: id === 'late' ? 5_000 : 0 });
+  await queue.remove('removed');
+  void queue.work(({ id }) => assert.ok(runs.push(id) > 2), { parallel: 4 });
+  await store.clock.advance(3_000);
+  const { state, group, failures } = (await queue.get('bad')) ?? assert.fail();
+  assert.deepEqual([state, group, failures, await queue.retry('bad')], ['failed', 'g', 2, true]);
+  await store.clock.advance(3_000);
+  assert.deepEqual(runs, ['bad', 'bad', 'late', 'last', 'bad']);
+});
+
+test('a group goes on after its first job is removed, also by a release that knows no groups', async () => {
+  await using store = testStore();
+  const [queue, runs] = [store.queue('q'), [] as string[]];
+  for (const id of ['a', 'b']) {
+    await queue.add(1, { id, group: id, delayMs: 3_600_000 });
+    await store
+      .txn()
+      .do(await queue.prepare(1, { id: `${id}2`, group: id }), await queue.prepare(1, { id: `${id}1`, group: id }))
+      .commit();
+  }
+  void queue.work(({ id }) => runs.push(id));
+  await store.clock.advance(100);
+  await queue.remove('a');
+  for (const key of ['q/jobs/b', 'q/delays/b', 'q/jobs/b2']) await store.kv.delete(key);
+  await store.clock.advance(100);
+  assert.deepEqual(runs, ['a2', 'a1']);
+  await store.clock.advance(61_000);
+  assert.deepEqual(runs, ['a2', 'a1', 'b1']);
+});
+
+test('a job that is put off keeps its only attempt, and is no failure', async () => {
+  await using store = testStore();
+  const [queue, attempts] = [store.queue('q', { attempts: 1 }), [] as number[]];
+  await queue.add(1, { id: 'a' });
+  void queue.work(({ attempt }) => assert.ok(attempts.push(attempt) > 2, new JobError('busy', { postponeMs: 1_000 })), {
+    onFailure: () => attempts.push(-1),
+  });
+  await store.clock.advance(900);
+  assert.deepEqual([attempts.length, (await queue.get('a'))?.state], [1, 'delayed']);
+  await store.clock.advance(2_000);
+  assert.deepEqual([attempts, await queue.get('a')], [[1, 1, 1], undefined]);
+});
+
+test('wrong groups, limits and pauses are refused with what is allowed', async () => {
+  await using store = testStore();
+  await assert.rejects(store.queue('q').add(1, { group: 7 as never }), /group is 7.*1 to 256/);
+  assert.throws(() => store.queue('q', { rateLimit: { count: 5 } as never }), /rateLimit.perMs/);
+  assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /neither/);
+});

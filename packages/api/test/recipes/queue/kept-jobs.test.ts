@@ -1,0 +1,57 @@
+/** Tests the finished jobs that a queue keeps, and the wait for them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { op } from '@quorate/api';
+import { testStore } from '@quorate/replica/test-store';
+
+test('finished() waits through retries for a result or a failure, and a result expires', async () => {
+  await using store = testStore();
+  const queue = store.queue<number>('q', { keepDoneMs: 60_000, attempts: 2, retryAfterMs: 100 });
+  const jobs = await queue.addMany([{ value: 1 }, { value: 2 }, { value: -1 }]);
+  const ends = Promise.all(jobs.map(({ id }) => store.another({ losses: 0.3 }).queue('q').finished(id)));
+  void queue.work(({ value, attempt }, { completion }) => {
+    if (attempt === 1 || value < 0) throw new Error('no');
+    if (value === 2) completion.do(op.put('written', ''));
+    return { twice: 2 * value };
+  });
+  await store.clock.advance(50_000);
+  assert.deepEqual(
+    (await ends).map((job) => [job?.state, job?.value, job?.result, job?.error]),
+    [
+      ['done', 1, { twice: 2 }, undefined],
+      ['done', 2, { twice: 4 }, undefined],
+      ['failed', -1, undefined, 'no'],
+    ],
+  );
+  assert.equal((await queue.counts()).done, 2);
+  await store.clock.advance(11_000);
+  assert.deepEqual([await queue.finished(jobs[0]?.id ?? ''), (await queue.counts()).done], [undefined, undefined]);
+});
+
+test('a result that cannot be kept does not run its job again', async () => {
+  await using store = testStore();
+  const queue = store.queue('q', { keepDoneMs: 60_000 });
+  const results: unknown[] = [1n, 'x'.repeat(2 ** 20), 'small'];
+  for (const id of ['a', 'b', 'c']) await queue.add(id === 'c' ? 'x'.repeat(2 ** 20) : 0, { id });
+  void queue.work(() => results.shift());
+  const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((id) => queue.finished(id)));
+  assert.match(`${a?.state} ${a?.error}, ${b?.state} ${b?.error}`, /^done .*cannot be JSON.*, done .*too large/);
+  assert.deepEqual([c?.value, c?.result], [null, 'small']);
+});
+
+test('finished() ends at its deadline, at its signal, with a removal, and with its store', async () => {
+  await using store = testStore();
+  const [queue, other, stop] = [store.queue('q'), store.another(), new AbortController()];
+  await queue.add(1, { id: 'a' });
+  const waits = [
+    queue.finished('a', { deadlineMs: 100 }),
+    queue.finished('a', { signal: stop.signal }),
+    other.queue('q').finished('a'),
+    queue.finished('a'),
+  ].map((wait) => wait.catch(({ code }: { code: string }) => code));
+  await store.clock.advance(200);
+  stop.abort();
+  await other.close();
+  await queue.remove('a');
+  assert.deepEqual(await Promise.all(waits), ['timeout', 'cancelled', 'stopped', undefined]);
+});

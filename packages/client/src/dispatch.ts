@@ -1,0 +1,23 @@
+/** The stream between a queue's worker and the dispatcher in a member. See Backend.dispatch(). */
+import type { Applicant, Ask } from '@quorate/api/store/backend';
+import { SERVICES } from '@quorate/proto';
+import { REFUSALS } from '@quorate/proto/refusals';
+import type { Calls } from './calls/calls.js';
+import { ClientError, isPassing } from './common/errors.js';
+import { leave } from './transport/grpc-call.js';
+
+export async function dispatchOver(calls: Calls, worker: Applicant, signal: AbortSignal): Promise<void> {
+  const { queue, lease, permits } = worker;
+  const call = { signal, metadata: { hasleader: 'true' }, onSilence: leave };
+  try {
+    // The stream has no deadline, because a worker waits until an endpoint can be reached.
+    const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
+    const ask: Ask = (request) => void stream.send(request);
+    ask({ queue, lease, permits });
+    for await (const response of stream) worker.receive(response, ask);
+  } catch (error) {
+    if (signal.aborted) return;
+    if (!(error instanceof ClientError)) throw error;
+    if (!isPassing(error) && REFUSALS[error.refusal].passes !== 'later' && !calls.renewsToken(error)) throw error;
+  }
+}

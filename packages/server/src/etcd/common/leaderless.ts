@@ -1,0 +1,18 @@
+/** Tells a stream that requires a leader when to send its client to another member. */
+import type { EtcdOwner } from './owner.js';
+
+/** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
+const LEADERLESS_ELECTIONS = 3;
+
+/** Returns a function that cancels the wait. */
+export function whenLeaderless({ door, settings }: EtcdOwner, lost: () => void): () => void {
+  let timer: NodeJS.Timeout | undefined;
+  const end = door.onLeaderChange((leaderId) => {
+    clearTimeout(timer);
+    timer = leaderId === 0 ? setTimeout(lost, LEADERLESS_ELECTIONS * settings.electionMs) : undefined;
+  });
+  return () => {
+    clearTimeout(timer);
+    end();
+  };
+}

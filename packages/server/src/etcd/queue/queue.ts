@@ -1,0 +1,66 @@
+/** Implements Quorate's own Queue service. Each stream connects one worker with its queue's dispatcher. */
+import type { Ask } from '@quorate/api/store/backend';
+import { type DispatchRequest, type DispatchResponse, GRPC_CODES, SERVICES } from '@quorate/proto';
+import { etcdFailure, invalidArgument } from '../common/errors.js';
+import { whenLeaderless } from '../common/leaderless.js';
+import type { EtcdOwner } from '../common/owner.js';
+import { type CallContext, type Duplex, type RpcFailure, type Served, stream } from '../common/service.js';
+import { keyOf } from '../common/translate.js';
+import type { Dispatchers } from './dispatchers.js';
+
+/** Longest name of a queue. The stream keeps the name, and the budget charges only for the stream. */
+const NAME_LENGTH_MAX = 512;
+
+export class QueueService {
+  readonly #owner: EtcdOwner;
+  readonly #dispatchers: Dispatchers;
+
+  constructor(owner: EtcdOwner, dispatchers: Dispatchers) {
+    this.#owner = owner;
+    this.#dispatchers = dispatchers;
+  }
+
+  methods(): readonly Served[] {
+    return [stream(SERVICES['quoratepb.Queue'].Dispatch, (duplex, call) => this.#dispatch(duplex, call))];
+  }
+
+  #dispatch(duplex: Duplex<DispatchRequest, DispatchResponse>, call: CallContext): void {
+    const owner = this.#owner;
+    const ends = new AbortController();
+    const cleanUps: (() => void)[] = [];
+    const end = (failure?: RpcFailure): void => {
+      if (ends.signal.aborted) return;
+      ends.abort();
+      for (const cleanUp of cleanUps) cleanUp();
+      duplex.end(failure);
+    };
+    const passes = (failure: RpcFailure | undefined): boolean => {
+      if (failure !== undefined) end(failure);
+      return !ends.signal.aborted;
+    };
+    let hear = ({ queue, lease, permits }: DispatchRequest): void => {
+      if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0)
+        return end(invalidArgument(`name a queue of 1 to ${NAME_LENGTH_MAX} characters, and 0 or more permits`));
+      // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do both.
+      const name = keyOf(Buffer.from(queue));
+      const demand = { kind: 'delete', key: `${name}/`, rangeEnd: `${name}0`, returnPrevious: true } as const;
+      if (!passes(owner.refusalOf?.(demand, call))) return;
+      let ask: Ask | undefined;
+      hear = (request) => void (passes(owner.lossOf?.(demand)) && ask?.(request));
+      const receive = (response: DispatchResponse, given: Ask): void => {
+        ask = given;
+        if (passes(owner.lossOf?.(demand))) duplex.send(response);
+      };
+      this.#dispatchers.serve({ queue, lease, permits, receive }, ends.signal).then(
+        () => end(),
+        (error: unknown) => end({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: String(error) }),
+      );
+    };
+    call.claim?.markForWatch();
+    cleanUps.push(whenLeaderless(owner, () => end(etcdFailure('NoLeader'))));
+    cleanUps.push(owner.onStop(() => end(etcdFailure('Stopped'))));
+    duplex.onMessage((request) => hear(request));
+    duplex.onHalfClose(() => end());
+    call.onCancel(() => end());
+  }
+}
