@@ -162,13 +162,16 @@ async function readWindow(
   return { prefix, slots, unlisted: read.count - read.keyValues.length };
 }
 
+function remains({ key, value }: KeyValue): Condition {
+  return when.value(key, '=', value);
+}
+
 /** Finds the window of a period, and the condition under which that choice still holds. */
 async function windowOf(
   prefix: string,
   ttlMs: number,
   read: (prefix: string) => Promise<SlidingWindow>,
 ): Promise<{ readonly window: SlidingWindow; readonly condition: Condition }> {
-  const remains = ({ key, value }: KeyValue): Condition => when.value(key, '=', value);
   const plain = await read(prefix);
   const [first] = plain.slots;
   // The empty slots of the oldest clients count for any period.

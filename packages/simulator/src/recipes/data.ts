@@ -99,6 +99,8 @@ export function rateLimit(setting: Setting): Crew {
     program: async (store) => {
       await setting.sleep(store, setting.random() * 500);
       for (const algorithm of ['sliding-window', 'token-bucket'] as const) {
+        // A second period competes for the name's keys, and must not loosen the limit.
+        if (setting.random() < 0.5) await store.rateLimit('calls', { count: 2 * count, perMs: 200, algorithm });
         const beginMs = setting.nowMs();
         const result = await store.rateLimit('calls', { count, perMs, algorithm });
         if (result.allowed) (algorithm === 'token-bucket' ? tokens : allowed).push({ beginMs, endMs: setting.nowMs() });
