@@ -57,16 +57,17 @@ for (const [kind, key] of [
   });
 }
 
+function takeToken(ttlMs: number): PutOperation {
+  const update = { computation: undefined, ttlMs, tokens: 1 };
+  return putOf('quorate/limits/a/bucket', new Uint8Array(0), { lease: BigInt(ttlMs), update });
+}
+
 test('the log names the key of each period, also while the first check is not applied', () => {
   const cluster = new VirtualCluster(3);
-  const check = (ttlMs: number): PutOperation => {
-    const update = { computation: undefined, ttlMs, tokens: 1 };
-    return putOf('quorate/limits/a/bucket', new Uint8Array(0), { lease: BigInt(ttlMs), update });
-  };
   cluster.run(2_000);
   const [follower] = cluster.followers;
   assert.ok(follower);
-  const answers = [follower.execute(check(60_000)), follower.execute(check(90_000))];
+  const answers = [follower.execute(takeToken(60_000)), follower.execute(takeToken(90_000))];
   cluster.until(() => answers.every(({ result }) => result?.ok));
   cluster.catchUp();
   for (const { replica } of cluster.members) {
