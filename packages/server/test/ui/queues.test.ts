@@ -188,6 +188,8 @@ test('a user sees and changes only the queues and schedules that the permissions
   assert.deepEqual(await Promise.all(results.map(outcomes)), ['200', denied, denied, denied, denied, '200']);
 });
 
+const affected = (...names: string[]): object => ({ count: names.length, names, isMore: false });
+
 test('the problems are the failed jobs and missed runs that the user may read, also beyond a page of queues', async (t) => {
   const users = { anna: { 'a/': 'read' }, lister: { 'quorate/queues/': 'read' } } as const;
   const { store, page } = await runPage(t, { users });
@@ -206,15 +208,18 @@ test('the problems are the failed jobs and missed runs that the user may read, a
     void store.schedule(name, settings.pattern, () => {}, { onError, signal: stopping.signal });
   await waitUntil(() => onError.mock.callCount() === 1, 'the miss is reported');
   const seenBy = async (user: string): Promise<Row> => await (await page.logIn(user)).call('work/problems');
-  const found = (...names: string[]): object => ({ count: names.length, names, isMore: false });
   assert.deepEqual(await seenBy('root'), {
     failedJobs: 5,
-    queues: found('a/q', 'b/q'),
-    schedules: found('a/restarted', 'b/deserted'),
+    queues: affected('a/q', 'b/q'),
+    schedules: affected('a/restarted', 'b/deserted'),
   });
-  assert.deepEqual(await seenBy('anna'), { failedJobs: 2, queues: found('a/q'), schedules: found('a/restarted') });
-  assert.deepEqual(await seenBy('lister'), { failedJobs: 0, queues: found(), schedules: found() });
+  assert.deepEqual(await seenBy('anna'), {
+    failedJobs: 2,
+    queues: affected('a/q'),
+    schedules: affected('a/restarted'),
+  });
+  assert.deepEqual(await seenBy('lister'), { failedJobs: 0, queues: affected(), schedules: affected() });
   await store.scheduled('a/restarted').trigger();
   await waitUntil(async () => (await store.scheduled('a/restarted').status())?.runs.length === 2, 'the run ends');
-  assert.deepEqual((await seenBy('anna')).schedules, found());
+  assert.deepEqual((await seenBy('anna')).schedules, affected());
 });

@@ -85,7 +85,7 @@ export function schedule(setting: Setting): Crew {
           finished.add(run.plannedAt.getTime());
           if (setting.isOver && !run.signal.aborted) later.runs += 1;
         },
-        { ttlMs: TTL_MS, attempts: 1_000, signal: stopping.signal },
+        { ttlMs: TTL_MS, attempts: 1_000, catchUp: true, signal: stopping.signal },
       );
       while (!setting.isOver || later.runs === 0) await setting.sleep(store, 1_000);
       stopping.abort();

@@ -43,7 +43,7 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
   };
   const ended = Promise.all([
     mails.work(send, { parallel: 64, ttlMs, onFailure: (error) => error === NO_ADDRESS || onError(error) }),
-    store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs, onError }),
+    store.schedule('report', reports, () => store.kv.increment('reports'), { ttlMs, catchUp: true, onError }),
   ]);
   const visit = async (customer: number): Promise<void> => {
     const session = `sessions/${customer}`;
