@@ -25,7 +25,7 @@ import { MEMORY_ROWS } from './memory.js';
 import type { Rates, Target } from './program.js';
 import { programOf } from './quorate.js';
 import { libraryVersions, REDIS_SERVER, startRedis } from './redis.js';
-import { ROWS } from './rows.js';
+import { ROWS, TIME_ROWS } from './rows.js';
 
 const PROGRAM = fileURLToPath(new URL('program.js', import.meta.url));
 const REDIS = 'Redis';
@@ -48,8 +48,9 @@ if (values.write && (values.rows ?? values.systems ?? before) !== undefined) {
 const rounds = Math.ceil(positive('rounds', values.rounds));
 const ms = positive('seconds', values.seconds) * 1000;
 const keys = positive('keys', values.keys);
-const chosen = matching('rows', Object.keys({ ...ROWS, ...MEMORY_ROWS }));
+const chosen = matching('rows', Object.keys({ ...ROWS, ...TIME_ROWS, ...MEMORY_ROWS }));
 const rateRows = chosen.filter((row) => row in ROWS);
+const timeRows = chosen.filter((row) => row in TIME_ROWS);
 const memoryRows = chosen.filter((row) => row in MEMORY_ROWS);
 
 function matching(option: 'rows' | 'systems', all: readonly string[]): readonly string[] {
@@ -121,9 +122,9 @@ function measure(name: string, rows: Rows, step: string): Promise<Rates> {
 type Measured = ReadonlyMap<string, Rates[]>;
 
 const speed: Measured = new Map(systems.map((name) => [name, []]));
-for (let round = 1; round <= rounds && rateRows.length > 0; round++) {
+for (let round = 1; round <= rounds && rateRows.length + timeRows.length > 0; round++) {
   for (const name of round % 2 === 1 ? systems : systems.toReversed()) {
-    speed.get(name)?.push(await measure(name, rateRows, `round ${round}`));
+    speed.get(name)?.push(await measure(name, [...rateRows, ...timeRows], `round ${round}`));
   }
 }
 
@@ -156,8 +157,13 @@ function setup(): string {
   return `${machine()}. Quorate ${version}, Node.js ${process.versions.node}, ${redis}, ${today()}.`;
 }
 
-const speeds = tableOf('calls per second', speed, rateRows);
-const tables = `${speeds}\n\n${tableOf('bytes of memory for', memory, memoryRows)}`.trim();
+const tables = [
+  tableOf('calls per second', speed, rateRows),
+  tableOf('microseconds', speed, timeRows),
+  tableOf('bytes of memory for', memory, memoryRows),
+]
+  .filter((text) => text !== '')
+  .join('\n\n');
 console.log(tables);
 if (values.write) {
   const file = path.join(ROOT, 'docs/reference/benchmarks.md');

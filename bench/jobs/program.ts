@@ -2,7 +2,7 @@
 import { bytesPerKey, MEMORY_ROWS } from './memory.js';
 import { connected, embedded } from './quorate.js';
 import { redis } from './redis.js';
-import { type Jobs, ROWS, steadyRate } from './rows.js';
+import { type Jobs, ROWS, steadyRate, TIME_ROWS } from './rows.js';
 
 export type Target =
   | { readonly kind: 'redis'; readonly port: number }
@@ -19,7 +19,7 @@ export interface Task {
   readonly pid: number | undefined;
 }
 
-/** Calls per second, or bytes per key, by row. */
+/** Calls per second, microseconds or bytes per key, by row. */
 export type Rates = Record<string, number>;
 
 async function jobsOf(target: Target): Promise<Jobs> {
@@ -34,6 +34,10 @@ const jobs = await jobsOf(target);
 const rates: Rates = {};
 for (const [index, [row, measure]] of Object.entries(ROWS).entries()) {
   if (rows.includes(row)) rates[row] = await steadyRate((turn) => measure(jobs, `row-${index}-${turn}`, ms));
+}
+for (const [index, [row, measure]] of Object.entries(TIME_ROWS).entries()) {
+  const inverse = async (turn: number): Promise<number> => 1 / (await measure(jobs, `time-${index}-${turn}`, ms));
+  if (rows.includes(row)) rates[row] = 1 / (await steadyRate(inverse));
 }
 for (const [row, call] of Object.entries(MEMORY_ROWS)) {
   if (rows.includes(row)) rates[row] = await bytesPerKey(jobs[call], pid, keys);

@@ -19,10 +19,10 @@ export async function connected(checkout: string, endpoints: string): Promise<Jo
   const library = (await import(pathToFileURL(programOf(checkout, 'client')).href)) as {
     connect(endpoints: string): Promise<Store>;
   };
-  return jobsOn(await library.connect(endpoints));
+  return jobsOn(await library.connect(endpoints), () => library.connect(endpoints));
 }
 
-function jobsOn(store: Store): Jobs {
+function jobsOn(store: Store, another?: () => Promise<Store>): Jobs {
   return {
     read: (key) => store.kv.get(key),
     put: (key) => store.kv.put(key, JSON.stringify(PAYLOAD)),
@@ -33,13 +33,14 @@ function jobsOn(store: Store): Jobs {
       const queue = store.queue(name);
       return Promise.resolve({
         add: () => queue.add(PAYLOAD),
-        async work(count, parallel) {
-          const done = new AbortController();
-          let left = count;
-          const handle = (): void => {
-            if (--left === 0) setImmediate(() => done.abort());
+        async work(parallel, handle) {
+          const [own, done] = [await another?.(), new AbortController()];
+          const working = (own ?? store).queue(name).work(handle, { parallel, signal: done.signal });
+          return async () => {
+            done.abort();
+            await working;
+            await own?.close();
           };
-          await queue.work(handle, { parallel, signal: done.signal });
         },
         close: () => Promise.resolve(),
       });

@@ -23,7 +23,7 @@ interface Libraries {
       name: string,
       options: object,
     ) => Closable & Record<'add' | 'waitUntilReady', (...given: unknown[]) => Promise<unknown>>;
-    Worker: new (name: string, handle: () => Promise<void>, options: object) => Closable & NodeJS.EventEmitter;
+    Worker: new (name: string, handle: () => Promise<void>, options: object) => Closable;
   };
 }
 
@@ -96,15 +96,9 @@ async function bullQueue(name: string, connection: object): Promise<JobQueue> {
   await queue.waitUntilReady();
   return {
     add: () => queue.add('job', PAYLOAD, { removeOnComplete: true }),
-    async work(count, concurrency) {
-      const worker = new Worker(name, () => Promise.resolve(), { connection, concurrency });
-      let left = count;
-      await new Promise<void>((resolve, reject) => {
-        worker.on('error', reject).on('completed', () => {
-          if (--left === 0) resolve();
-        });
-      });
-      await worker.close();
+    work(concurrency, handle) {
+      const worker = new Worker(name, () => Promise.resolve(void handle()), { connection, concurrency });
+      return Promise.resolve(() => worker.close());
     },
     close: () => queue.close(),
   };

@@ -1,9 +1,12 @@
-/** The rows of the table: what Node.js programs use Redis for. Each row measures calls per second on any system. */
+/** The rows of the table: what Node.js programs use Redis for. Each row measures calls per second on any system, or a time. */
+import { EventEmitter, once } from 'node:events';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { median } from '../etcd/statistics.js';
 
 export interface JobQueue {
   add(): Promise<unknown>;
-  /** Handles `count` jobs that do nothing, and resolves when the last is recorded as done. */
-  work(count: number, parallel: number): Promise<void>;
+  /** Starts a worker with its own connection. Returns the function that stops it, once its results are recorded. */
+  work(parallel: number, handle: () => void): Promise<() => Promise<void>>;
   close(): Promise<void>;
 }
 
@@ -23,6 +26,8 @@ export interface Jobs {
 export const PAYLOAD = { to: 'reader@example.com', text: 'x'.repeat(200) } as const;
 export const TTL_MS = 600_000;
 export const WINDOW_MS = 60_000;
+/** Pause after a job in milliseconds, in which its worker records the result. */
+const IDLE_MS = 5;
 
 /** Measures for about `ms`. `name` is new in each run, and begins the names of all keys. */
 type Measure = (jobs: Jobs, name: string, ms: number) => Promise<number>;
@@ -51,15 +56,46 @@ async function withQueue(jobs: Jobs, name: string, use: (queue: JobQueue) => Pro
   }
 }
 
+async function startWorkers(
+  queue: JobQueue,
+  workers: number,
+  parallel: number,
+  handle: () => void,
+): Promise<() => Promise<unknown>> {
+  const stops = await Promise.all(Array.from({ length: workers }, () => queue.work(parallel, handle)));
+  return () => Promise.all(stops.map((stop) => stop()));
+}
+
+/** Returns the median microseconds from add() to the handler, for jobs that find all workers idle. */
+function reaching(workers: number): Measure {
+  return (jobs, name, ms) =>
+    withQueue(jobs, name, async (queue) => {
+      const handlers = new EventEmitter();
+      const stop = await startWorkers(queue, workers, 1, () => handlers.emit('start', performance.now()));
+      const times: number[] = [];
+      for (const end = performance.now() + ms; performance.now() < end; await sleep(IDLE_MS)) {
+        const start = performance.now();
+        const [[startedMs]] = await Promise.all([once(handlers, 'start'), queue.add()]);
+        times.push(1000 * (startedMs - start));
+      }
+      await stop();
+      return median(times);
+    });
+}
+
 /** The backlog grows with the duration, by `perMs` jobs. */
-function working(parallel: number, perMs: number): Measure {
+function working(parallel: number, perMs: number, workers = 1): Measure {
   return (jobs, name, ms) =>
     withQueue(jobs, name, async (queue) => {
       const count = Math.ceil((ms * perMs) / 100) * 100;
       for (let added = 0; added < count; added += 100)
         await Promise.all(Array.from({ length: 100 }, () => queue.add()));
       const start = performance.now();
-      await queue.work(count, parallel);
+      const handlers = new EventEmitter();
+      let left = count;
+      const started = startWorkers(queue, workers, parallel, () => --left === 0 && handlers.emit('last'));
+      const [stop] = await Promise.all([started, once(handlers, 'last')]);
+      await stop();
       return (count * 1000) / (performance.now() - start);
     });
 }
@@ -79,6 +115,12 @@ export const ROWS: Readonly<Record<string, Measure>> = {
   'add jobs, 64 at once': (jobs, name, ms) => withQueue(jobs, name, (queue) => rate(64, ms, () => queue.add())),
   'work jobs, one at a time': working(1, 1),
   'work jobs, 64 at once': working(64, 5),
+  'work jobs, 16 workers of 4': working(4, 5, 16),
+};
+
+export const TIME_ROWS: Readonly<Record<string, Measure>> = {
+  'from add() to the handler, 1 idle worker': reaching(1),
+  'from add() to the handler, 16 idle workers': reaching(16),
 };
 
 const WARM_UPS_MAX = 8;
