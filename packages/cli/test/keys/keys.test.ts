@@ -202,7 +202,11 @@ async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): P
   const { hostname, port } = new URL(`http://${address}`);
   const relay = createTcpServer((near) => {
     const far = connect(Number(port), hostname.replaceAll(/[[\]]/g, ''));
-    sockets.push(near.on('error', hangUp), far.on('error', hangUp));
+    // A command that ends may reset its connection, which must not cut off a command that runs beside it.
+    sockets.push(
+      near.on('error', () => far.destroy()),
+      far.on('error', () => near.destroy()),
+    );
     near.pipe(far).pipe(near);
   });
   await once(relay.listen(0, 'localhost'), 'listening');
