@@ -39,6 +39,7 @@ const SECOND_TIER = [
       'recipes/lock-costs.',
       'recipes/lock-faults.',
       'recipes/queue/costs.',
+      'recipes/queue/fleet.stores.',
       'recipes/queue/long-queues.stores.',
       'recipes/queue/operations.',
       'recipes/queue/transactions.',

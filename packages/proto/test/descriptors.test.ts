@@ -27,7 +27,7 @@ test('fields are in the order of their numbers, which is the order on the wire',
   }
 });
 
-test('the gateway has every method except RangeStream and the health service, and two paths for some lease methods', () => {
+test('the gateway has every method except RangeStream, Dispatch and the health service, and two paths for some lease methods', () => {
   const without = [...METHODS_BY_PATH.values()]
     .filter(({ httpPaths }) => httpPaths.length === 0)
     .map(({ path }) => path);
@@ -35,6 +35,7 @@ test('the gateway has every method except RangeStream and the health service, an
     '/etcdserverpb.KV/RangeStream',
     '/grpc.health.v1.Health/Check',
     '/grpc.health.v1.Health/Watch',
+    '/quoratepb.Queue/Dispatch',
   ]);
   const revoke = SERVICES['etcdserverpb.Lease'].LeaseRevoke;
   assert.equal(METHODS_BY_HTTP_PATH.get('/v3/lease/revoke'), revoke);

@@ -1,5 +1,5 @@
 /** Type checks for typical uses of the interface. installed.test.ts compiles this file against the installed package. */
-import { type AnyStore, op, open, type Schema, when } from 'quorate';
+import { type AnyStore, type JobHandler, op, open, type Schema, when } from 'quorate';
 import { type AnyStore as AnyClientStore, connect } from 'quorate/client';
 import { type AnyStore as AnyTestStore, testStore } from 'quorate/testing';
 
@@ -8,6 +8,7 @@ interface Mail {
 }
 
 declare const Settings: Schema<{ theme: string; visits?: number }, { theme: string; visits: number }>;
+declare const Reminder: Schema<{ at: string }, { at: Date }>;
 declare function show(...things: readonly unknown[]): void;
 declare function apply(settings: { theme: string; visits: number }): void;
 declare function build(options: { readonly signal: AbortSignal }): Promise<string>;
@@ -41,6 +42,10 @@ export async function programs(signal: AbortSignal): Promise<void> {
   const mails = store.queue<Mail>('mail', { retryAfterMs: 60_000, attempts: 5 });
   await mails.add({ to: '' }, { id: `order-${order}`, delayMs: 600_000 });
   void mails.work(async (job, { signal }) => send(job.value, signal), { parallel: 4, signal });
+  const reminders = store.queue('reminders', { schema: Reminder });
+  const remind: JobHandler<{ at: Date }> = ({ value }) => value.at.getTime();
+  await reminders.add({ at: '2030-01-01' });
+  void reminders.work(remind);
 
   const { allowed, retryAfterMs } = await store.rateLimit(`login/${ip}`, { count: 5, perMs: 60_000 });
   const visits: number = await store.kv.increment('visits');

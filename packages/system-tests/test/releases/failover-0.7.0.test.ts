@@ -8,11 +8,13 @@ import { Programs } from '../processes/programs.js';
 
 const PAUSE_MS = 50;
 
-/** Starts writes, a cache of them and a lock. */
+/** Starts writes, a cache of them, a lock and a worker. */
 async function use(store: ClientStore, prefix: string) {
   const cache = await store.cache({ prefix: `${prefix}/sums/` });
   const lock = await store.lock(`${prefix}/lock`);
-  return { store, cache, lock, counters: new Counters(store.kv, `${prefix}/sums/`, 1, PAUSE_MS) };
+  const [queue, runs] = [store.queue(`${prefix}/queue`), [] as unknown[]];
+  void queue.work(({ value }) => runs.push(value));
+  return { store, cache, lock, queue, runs, counters: new Counters(store.kv, `${prefix}/sums/`, 1, PAUSE_MS) };
 }
 
 test('clients of both releases notice nothing while the members of 0.7.0 are killed and replaced in turn', async (t) => {
@@ -37,6 +39,8 @@ test('clients of both releases notice nothing while the members of 0.7.0 are kil
     member.start();
     await cluster.waitReady();
     await Promise.all(users.map(({ counters }) => counters.goOn()));
+    for (const { queue } of users) await queue.add(member.name);
+    await waitUntil(() => users.every(({ runs }) => runs.includes(member.name)), 'both workers run a job');
   }
 
   for (const { store, cache, lock, counters } of users) {

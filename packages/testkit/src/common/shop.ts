@@ -5,7 +5,7 @@
 import type { Store } from '@quorate/api';
 
 export interface ShopOptions {
-  /** Lifetime of sessions, limits, failed jobs and the ids of finished jobs, in milliseconds. */
+  /** Lifetime of sessions, limits, and failed and finished jobs, in milliseconds. */
   readonly lifetimeMs: number;
   /** Time to live of the leases of locks, the worker and the schedule, in milliseconds. */
   readonly leaseMs: number;
@@ -36,10 +36,12 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
     retryAfterMs: lifetimeMs / 10,
     rememberMs: lifetimeMs,
     keepFailedMs: lifetimeMs,
+    keepDoneMs: lifetimeMs,
   });
-  const send = async ({ value }: { readonly value: number }): Promise<void> => {
+  const send = async ({ value }: { readonly value: number }): Promise<string> => {
     if (value % FAILING_EVERY === 0) throw NO_ADDRESS;
     await store.kv.increment('mails-sent');
+    return `sent to ${value}`;
   };
   const ended = Promise.all([
     mails.work(send, { parallel: 64, ttlMs, onFailure: (error) => error === NO_ADDRESS || onError(error) }),
@@ -57,7 +59,7 @@ export function openShop(store: Store, { lifetimeMs, leaseMs: ttlMs, reports, on
     const product = customer % PRODUCTS;
     await store.lock(`stock/${product}`, { ttlMs }, (fence) => store.kv.increment(`sold/${product}`, { fence }));
     if (customer % onceEvery === 0) await store.kv.put('last-payment', `${customer}`, { once: `order-${customer}` });
-    await mails.add(customer, customer % 2 === 0 ? { id: `order-${customer}` } : {});
+    await mails.add(customer, customer % 2 === 0 ? { id: `order-${customer}` } : { group: `customer-${customer}` });
     if (customer % 4 === 0) await store.kv.delete(session);
   };
   return { visit, ended };

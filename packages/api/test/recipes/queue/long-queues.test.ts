@@ -109,6 +109,27 @@ for (const [shape, optionsOf] of Object.entries(SHAPES)) {
   }
 }
 
+test('a long group that is busy hides no other group, and its jobs are not read', async (t) => {
+  const store = testStore();
+  await store.queue('q').addMany(Array.from({ length: 1_500 }, (_, value) => ({ value, group: 'a' })));
+  await store.queue('q').addMany([{ value: 'other', group: 'b' }, { value: 'plain' }]);
+  const [worker, started] = [store.another(), new Set<unknown>()];
+  const keysRead = keysReadBy(t, worker);
+  void worker.queue('q').work(({ value }) => new Promise(() => started.add(value)), { parallel: 8 });
+  await waitUntil(() => store.clock.advance(10).then(() => started.size >= 3), 'three jobs start');
+  assert.deepEqual([started, keysRead() < 300], [new Set([0, 'other', 'plain']), true]);
+});
+
+test('the store sorts a queue a bounded number of times, however long the queue is', async (t) => {
+  const store = testStore();
+  for (let job = 0; job < 800; job += 1) await store.kv.put(`q/jobs/${job}`, JOB);
+  const ranges = t.mock.method(Store.backendOf(store), 'range').mock;
+  let done = 0;
+  void store.queue('q').work(() => (done += 1), { parallel: 8 });
+  await waitUntil(() => store.clock.advance(10).then(() => done === 800), 'all jobs are done');
+  assert.ok(ranges.calls.filter(({ arguments: [request] }) => request.sortTarget === 'CREATE').length < 40);
+});
+
 test('a job whose delay ends takes its old turn and its priority in a long queue', async () => {
   const store = testStore();
   const queue = store.queue<string>('q');

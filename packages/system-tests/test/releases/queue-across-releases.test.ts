@@ -1,0 +1,70 @@
+/** Tests that producers and workers of releases 0.6.0 and 0.7.0 share a queue with the present ones. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { connect, op } from '@quorate/client';
+import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { Programs } from '../processes/programs.js';
+
+async function storesOf(t: TestContext, release: '0.6.0' | '0.7.0') {
+  const programs = new Programs();
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD });
+  const old = await (await programs.connectOf(release))(servers.endpoints);
+  const ours = await connect(servers.endpoints);
+  t.after(async () => {
+    await Promise.all([old.close(), ours.close()]);
+    await servers.stop();
+    programs.remove();
+  });
+  return { old, ours };
+}
+
+test('a worker of 0.7.0 leaves the jobs of a group to those that keep their order', async (t) => {
+  t.mock.method(process, 'emitWarning', () => {});
+  const { old, ours } = await storesOf(t, '0.7.0');
+  const [queue, runs] = [ours.queue<string>('q'), [] as string[]];
+  const jobs = await queue.addMany([{ value: 'a', group: 'g' }, { value: 'b', group: 'g' }, { value: 'plain' }]);
+  void old.queue<string>('q').work(({ value }) => runs.push(`old ${value}`));
+  await queue.finished(jobs[2]?.id ?? '');
+  void queue.work(({ value, attempt }) => runs.push(`new ${value} ${attempt}`));
+  await queue.finished(jobs[1]?.id ?? '');
+  assert.deepEqual(runs, ['old plain', 'new a 1', 'new b 1']);
+});
+
+for (const release of ['0.6.0', '0.7.0'] as const)
+  test(`workers of ${release} and of this release run the jobs of both once, however the jobs were added`, async (t) => {
+    const { old, ours } = await storesOf(t, release);
+    for (const [round, workers] of [[old], [ours], [old, ours]].entries()) {
+      const [theirs, queue] = [old.queue<string>(`q${round}`), ours.queue<string>(`q${round}`)];
+      await theirs.add('old');
+      await queue.add('random', { timeoutMs: 60_000 });
+      await queue.addMany([{ value: 'many' }, { value: 'many urgent', id: 'ours', priority: 2 }]);
+      await theirs.add('old urgent', { id: 'theirs', priority: 1 });
+      await ours
+        .txn()
+        .do(op.put('order', ''), await queue.prepare('prepared'))
+        .commit();
+      const runs: string[] = [];
+      const stopping = new AbortController();
+      const working = workers.map((store) =>
+        store.queue<string>(`q${round}`).work(
+          ({ value }, { completion }) => {
+            runs.push(value);
+            if (store === ours) completion.do(op.increment('effects'));
+          },
+          { signal: stopping.signal },
+        ),
+      );
+      await waitUntil(
+        async () => (await ours.kv.range({ prefix: `q${round}/jobs/` })).count === 0,
+        'all jobs are done',
+      );
+      stopping.abort();
+      await Promise.all(working);
+      const expected = ['many urgent', 'old urgent', 'old', 'random', 'many', 'prepared'];
+      if (workers.length === 1) assert.deepEqual(runs, expected);
+      else assert.deepEqual(runs.toSorted(), expected.toSorted());
+      for (const each of [theirs, queue]) {
+        for (const id of ['ours', 'theirs']) assert.equal((await each.add('', { id })).added, false);
+      }
+    }
+  });
