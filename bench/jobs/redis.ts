@@ -97,7 +97,7 @@ async function bullQueue(name: string, connection: object): Promise<JobQueue> {
   return {
     add: () => queue.add('job', PAYLOAD, { removeOnComplete: true }),
     work(concurrency, handle) {
-      const worker = new Worker(name, () => Promise.resolve(void handle()), { connection, concurrency });
+      const worker = new Worker(name, () => Promise.resolve(handle()), { connection, concurrency });
       return Promise.resolve(() => worker.close());
     },
     close: () => queue.close(),

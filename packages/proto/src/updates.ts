@@ -76,6 +76,23 @@ export function updatedValue(
 /** The last part of a token bucket's key, where a slot has its number. */
 export const BUCKET_KEY = 'bucket';
 
+const DAY_MS = 86_400_000;
+/** The units in which people choose a period, and the most of each that they choose. */
+const UNITS_MS = [1, 10, 100, 1_000, 60_000, 3_600_000];
+const UNITS_MAX = 120;
+
+function isRound(periodMs: number): boolean {
+  return periodMs % DAY_MS === 0 || UNITS_MS.some((unit) => periodMs % unit === 0 && periodMs <= UNITS_MAX * unit);
+}
+
+/**
+ * Whether two periods on one name are separate limits. Only round periods are. A program may compute its period for each call, such as
+ * the time until midnight, and a separate limit for each value would let every call pass.
+ */
+export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
+  return oneMs !== otherMs && isRound(oneMs) && isRound(otherMs);
+}
+
 /** Returns the prefix for a rate limit's period that finds the keys below its name's `prefix` in use by another period. */
 export function periodPrefix(prefix: string, periodMs: number): string {
   return `${prefix}@${periodMs}ms/`;

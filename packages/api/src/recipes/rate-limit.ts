@@ -13,7 +13,7 @@
  *
  * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and windowOf() does so elsewhere.
  */
-import { BUCKET_KEY, periodPrefix } from '@quorate/proto/updates';
+import { arePeriodsApart, BUCKET_KEY, periodPrefix } from '@quorate/proto/updates';
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
@@ -29,7 +29,7 @@ export interface RateLimitOptions extends CallOptions {
   /** Number of calls in `perMs` milliseconds, and the largest burst. */
   readonly count: number;
   /**
-   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Each value is a separate limit of the name. Rounded up
+   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Each round value is a separate limit of the name. Rounded up
    * to seconds on etcd.
    */
   readonly perMs: number;
@@ -175,7 +175,7 @@ async function windowOf(
   const plain = await read(prefix);
   const [first] = plain.slots;
   // The empty slots of the oldest clients count for any period.
-  if (first !== undefined && (Number(textOf(first.value)) || ttlMs) === ttlMs)
+  if (first !== undefined && !arePeriodsApart(Number(textOf(first.value)) || ttlMs, ttlMs))
     return { window: plain, condition: remains(first) };
   const own = await read(periodPrefix(prefix, ttlMs));
   const [ownFirst] = own.slots;

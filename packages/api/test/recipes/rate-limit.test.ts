@@ -213,3 +213,12 @@ test('periods stay apart among the keys of many longer names', async () => {
   assert.equal((await store.rateLimit('a', { count: 1, perMs: 1_000 })).allowed, true);
   assert.deepEqual(await store.rateLimit('a', daily), { allowed: true, remaining: 0, retryAfterMs: 0 });
 });
+
+test('a period that is computed for each call is one limit', async () => {
+  const store = testStore();
+  const allowed: boolean[] = [];
+  for (const perMs of [7_201_000, 7_200_000, 7_198_765]) {
+    allowed.push((await store.rateLimit('until-midnight', { count: 2, perMs })).allowed);
+  }
+  assert.deepEqual(allowed, [true, true, false]);
+});

@@ -9,6 +9,7 @@ interface Mail {
 
 declare const Settings: Schema<{ theme: string; visits?: number }, { theme: string; visits: number }>;
 declare const Reminder: Schema<{ at: string }, { at: Date }>;
+declare const remind: JobHandler<{ at: Date }>;
 declare function show(...things: readonly unknown[]): void;
 declare function apply(settings: { theme: string; visits: number }): void;
 declare function build(options: { readonly signal: AbortSignal }): Promise<string>;
@@ -43,7 +44,6 @@ export async function programs(signal: AbortSignal): Promise<void> {
   await mails.add({ to: '' }, { id: `order-${order}`, delayMs: 600_000 });
   void mails.work(async (job, { signal }) => send(job.value, signal), { parallel: 4, signal });
   const reminders = store.queue('reminders', { schema: Reminder });
-  const remind: JobHandler<{ at: Date }> = ({ value }) => value.at.getTime();
   await reminders.add({ at: '2030-01-01' });
   void reminders.work(remind);
 

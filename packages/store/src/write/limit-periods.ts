@@ -7,7 +7,7 @@
  * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
  */
-import { BUCKET_KEY, numberIn, periodPrefix } from '@quorate/proto/updates';
+import { arePeriodsApart, BUCKET_KEY, numberIn, periodPrefix } from '@quorate/proto/updates';
 import { DIGITS_MAX } from '../keyspace/found-slots.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { mayKeepIndex } from '../keyspace/slots.js';
@@ -42,7 +42,7 @@ function atPeriodKey(keyspace: Keyspace, put: PutOperation, pending?: PendingPer
     pending?.(at) ?? (isBucket ? bucketPeriod(keyspace, at) : windowPeriod(keyspace, at));
   const own = periodPrefix(prefix, update.ttlMs) + suffix;
   // A period stays at its own keys when the plain ones expire, or its earlier calls would no longer count.
-  const isPlain = periodAt(own) === undefined && (periodAt(key) ?? update.ttlMs) === update.ttlMs;
+  const isPlain = periodAt(own) === undefined && !arePeriodsApart(periodAt(key) ?? update.ttlMs, update.ttlMs);
   return isPlain ? put : { ...put, key: own };
 }
 

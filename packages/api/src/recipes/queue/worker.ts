@@ -169,7 +169,10 @@ class Worker<Type> implements Neighbour, OffersOwner {
     this.#orphans.delete(id);
     this.#busy.set(id, {});
     this.#offers.drop(id);
-    return this.#place.claims.recover(id, lease).then((claim) => claim ?? void this.#release(id, revision));
+    return this.#place.claims.recover(id, lease).then((claim) => {
+      if (claim === undefined) this.#release(id, revision);
+      return claim;
+    });
   }
 
   /** Begins to claim the next job, if any may start now. */
@@ -224,7 +227,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
     if (next === undefined) return undefined;
     // The release may have left an offer or an orphan for another slot.
     this.fill();
-    return taken === 'apart' ? await this.#take(next) : (taken ?? void this.#release(next.id));
+    if (taken === undefined) this.#release(next.id);
+    return taken === 'apart' ? await this.#take(next) : taken;
   }
 
   async #take(choice: Choice): Promise<Claim | undefined> {
@@ -238,7 +242,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
       else if (isInvalid) this.#skip(choice, error);
       else this.fail(error);
     }
-    return void this.#release(choice.id);
+    this.#release(choice.id);
+    return undefined;
   }
 
   /** Runs a claimed job, and calls `finish` if it is done. */

@@ -267,7 +267,10 @@ export class Backlog {
       return 'pause';
     }
     const name = this.#keys.parse(found.key);
-    if (name === undefined) return void this.#seeOther(found.key, exists);
+    if (name === undefined) {
+      this.#seeOther(found.key, exists);
+      return undefined;
+    }
     let entry = this.#entries.get(name.id);
     if (entry === undefined) {
       entry = new Entry(name.id, !this.#isPartial);
