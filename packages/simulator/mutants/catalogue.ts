@@ -7,6 +7,7 @@ import { memory } from './memory.js';
 import type { Inexpressible, Mutant } from './mutant.js';
 import { operators } from './operators.js';
 import { reads } from './reads.js';
+import { queues } from './recipes/queues.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
 import { sessions } from './recovery/sessions.js';
@@ -34,6 +35,7 @@ export const mutants: readonly Mutant[] = [
   ...checks,
   ...suspicion,
   ...sessions,
+  ...queues,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

@@ -53,9 +53,14 @@ class WorkingClock {
 }
 
 /** Runs the copy of the simulator in `folder`. Stops at the first violation, or at the limit on runs or time. */
-export async function simulate(folder: string, { firstSeed, runsMax, secondsMax }: Limits): Promise<Hunt> {
+export async function simulate(
+  folder: string,
+  { firstSeed, runsMax, secondsMax }: Limits,
+  recipe?: string,
+): Promise<Hunt> {
   const bin = path.join(folder, 'packages/simulator/dist/src/bin.js');
   const args = [bin, '--seed', `${firstSeed}`, '--runs', `${runsMax}`, '--json', '--no-shrink', '--lines', '0'];
+  if (recipe !== undefined) args.push('--recipe', recipe);
   const child = spawn(process.execPath, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   const clock = new WorkingClock();
   let complaint = '';

@@ -136,7 +136,7 @@ async function judge(workshop: Workshop, mutant: Mutant, limits: Limits, recorde
   workshop.plant(mutant);
   const replayed = recorded === undefined ? undefined : await replay(workshop, mutant, limits, recorded);
   if (replayed !== undefined && isDetected(replayed)) return replayed;
-  const hunt = mutant.outOfReach === undefined ? await simulate(workshop.folder, limits) : undefined;
+  const hunt = mutant.outOfReach === undefined ? await simulate(workshop.folder, limits, mutant.recipe) : undefined;
   const isTested = hunt?.found === undefined && mutant.test !== undefined;
   const failedTest = isTested ? await runTest(workshop.folder, mutant.test) : undefined;
   return { mutant, hunt, failedTest };
@@ -147,7 +147,7 @@ async function replay({ folder }: Workshop, mutant: Mutant, limits: Limits, reco
     return { mutant, hunt: undefined, failedTest: mutant.test && (await runTest(folder, mutant.test)) };
   return {
     mutant,
-    hunt: await simulate(folder, { ...limits, firstSeed: recorded, runsMax: 1 }),
+    hunt: await simulate(folder, { ...limits, firstSeed: recorded, runsMax: 1 }, mutant.recipe),
     failedTest: undefined,
   };
 }

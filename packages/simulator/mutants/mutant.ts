@@ -22,6 +22,8 @@ export interface Mutant {
   /** `safety`: responses are wrong or data is lost. `liveness`: the cluster makes no progress. `crash`: a member stops with an error. */
   readonly kind: 'safety' | 'liveness' | 'crash';
   readonly edits: readonly Edit[];
+  /** The recipe whose simulation detects the mutant. Default: the runs without recipes. */
+  readonly recipe?: string;
   /** Path of a compiled test file that detects the mutant. */
   readonly test?: string;
   /**

@@ -105,9 +105,12 @@ async function simulate(values: Values, io: SimulateIo): Promise<number> {
   let toldMs = 0;
   for (let seed = values.seed; isDue(values, totals); seed += 1) {
     const recipe = values.recipes[seed % values.recipes.length];
-    const drawn = (recipe === undefined ? scenarioOf : recipe === 'backups' ? backupScenarioOf : recipeScenarioOf)(
-      seed,
-    );
+    const drawn =
+      recipe === undefined
+        ? scenarioOf(seed)
+        : recipe === 'backups'
+          ? backupScenarioOf(seed)
+          : recipeScenarioOf(seed, recipe);
     const change = withoutFaultsOf(drawn, values.without, values.change);
     const contradiction = contradictionIn({ ...drawn, ...change });
     if (contradiction !== undefined) {

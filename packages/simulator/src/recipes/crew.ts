@@ -10,6 +10,7 @@ import type { Store as StoreState } from '@quorate/store';
 import type { Guests } from '../swarm/clients/guests.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
+import { type CommitListener, followCommits } from './commits.js';
 import { Connection } from './connection.js';
 import { ProcessClock } from './process-clock.js';
 
@@ -17,6 +18,7 @@ import { ProcessClock } from './process-clock.js';
 export interface Setting {
   /** Returns a random number in [0, 1). */
   random(): number;
+  pick<Choice>(choices: readonly Choice[]): Choice;
   /** Virtual time in milliseconds. */
   nowMs(): number;
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
@@ -33,14 +35,31 @@ export interface Setting {
    * stops the holder's writes.
    */
   readonly areClocksRight: boolean;
+  /** Starts a process that runs no program, and that the simulator neither pauses nor kills. */
+  spawn(): TestStore;
+  /** Reports every revision that the cluster commits. Call it before the run begins. */
+  follow(listener: CommitListener): void;
 }
 
-/** A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. */
+/**
+ * A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. If it closes
+ * its store, a new process takes its place, as in a deploy.
+ */
 export type Program = (store: Store, setting: Setting) => Promise<void>;
+
+export interface Pace {
+  /** Mean milliseconds between faults injected into client processes. */
+  readonly faultMs: number;
+  readonly pauseMsMax: number;
+  /** The choices for a run's longest one-way delay of a call, in milliseconds. */
+  readonly delaysMs: readonly number[];
+}
 
 export interface Crew {
   readonly processes: number;
   readonly program: Program;
+  /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
+  onFault?(store: Store, forMs: number): void;
   /** Checks the run's result, given the store's final state. Throws a Violation if the result is wrong. */
   judge?(state: StoreState): void;
 }
@@ -50,9 +69,7 @@ export interface Crew {
  * another process can get the lock.
  */
 export const RIGHT_CLOCK = 0.004;
-/** Mean milliseconds between faults injected into client processes. */
-const FAULT_MS = 3_000;
-const PAUSE_MS_MAX = 8_000;
+const PACE: Pace = { faultMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
 const KILL_CHANCE = 0.3;
 /** Maximum offset of a process's wall clock, in milliseconds. */
 const DATE_MS = 2_000;
@@ -63,6 +80,7 @@ export class Processes implements Guests {
   readonly #world: World;
   readonly #random: Stream;
   readonly #crew: Crew;
+  readonly #pace: Pace;
   readonly #setting: Setting;
   readonly #running = new Set<TestStore>();
   readonly #network: { readonly delayMs: number; readonly losses: number };
@@ -73,13 +91,15 @@ export class Processes implements Guests {
   /** Number of calls by outcome, summed over all processes. */
   readonly counts = { ok: 0, rejected: 0, unknown: 0 };
 
-  constructor(world: World, makeCrew: (setting: Setting) => Crew) {
+  constructor(world: World, makeCrew: (setting: Setting) => Crew, pace: Pace = PACE) {
+    this.#pace = pace;
     this.#world = world;
     const random = world.random.stream('processes');
     this.#random = random;
-    this.#network = { delayMs: random.pick([1, 20, 200]), losses: random.pick([0, 0.01, 0.05]) };
+    this.#network = { delayMs: random.pick(pace.delaysMs), losses: random.pick([0, 0.01, 0.05]) };
     this.#setting = {
       random: () => random.fraction(),
+      pick: (choices) => random.pick(choices),
       nowMs: () => world.schedule.nowMs,
       sleep: (store, delayMs) => new Promise<void>((resolve) => void store.clock.after(delayMs, resolve)),
       fail: (error) => {
@@ -89,6 +109,8 @@ export class Processes implements Guests {
         return !world.isStorm;
       },
       areClocksRight: world.scenario.clockSkew <= RIGHT_CLOCK,
+      spawn: () => this.#spawn(),
+      follow: (listener) => followCommits(world, listener),
     };
     this.#crew = makeCrew(this.#setting);
   }
@@ -111,8 +133,8 @@ export class Processes implements Guests {
     this.#crew.judge?.(state);
   }
 
-  #start(): void {
-    const { schedule, scenario, log } = this.#world;
+  #spawn(): TestStore {
+    const { schedule, scenario } = this.#world;
     const random = this.#random;
     const wake = (): void => {
       this.isAwake = true;
@@ -130,6 +152,12 @@ export class Processes implements Guests {
     const shared = { member: { door }, clock, random: () => random.fraction(), processes: this.#started };
     const store = new TestStore({ ...shared, network: this.#network }, this.#network);
     this.#started += 1;
+    return store;
+  }
+
+  #start(): void {
+    const { log } = this.#world;
+    const store = this.#spawn();
     this.#running.add(store);
     log.note('client', store.processName, 'starts');
     this.#run(store)
@@ -146,6 +174,7 @@ export class Processes implements Guests {
     for (let isDone = false; !isDone; ) {
       try {
         await this.#crew.program(store, this.#setting);
+        if (store.closed.aborted) return this.#replace(store);
         isDone = this.#setting.isOver;
       } catch (error) {
         // After a store error, log it and retry, as a real program would. Two kinds of error are rethrown instead: invalid requests, and
@@ -158,20 +187,27 @@ export class Processes implements Guests {
     await store.close();
   }
 
+  #replace(store: TestStore): void {
+    store.crash();
+    this.#running.delete(store);
+    this.#start();
+  }
+
   #faultLater(): void {
     const { schedule, log } = this.#world;
-    schedule.after(this.#random.between(0, 2 * FAULT_MS), () => {
+    schedule.after(this.#random.between(0, 2 * this.#pace.faultMs), () => {
       if (this.#setting.isOver || this.#running.size === 0) return;
       const store = this.#random.pick([...this.#running]);
       if (this.#random.chance(KILL_CHANCE)) {
         log.note('fault', store.processName, 'is killed');
-        store.crash();
-        this.#running.delete(store);
-        this.#start();
+        this.#crew.onFault?.(store, Number.POSITIVE_INFINITY);
+        this.#replace(store);
       } else {
         log.note('fault', store.processName, 'pauses');
         store.pause();
-        schedule.after(this.#random.between(0, PAUSE_MS_MAX), () => {
+        const pauseMs = this.#random.between(0, this.#pace.pauseMsMax);
+        this.#crew.onFault?.(store, pauseMs);
+        schedule.after(pauseMs, () => {
           this.isAwake = true;
           store.resume();
         });

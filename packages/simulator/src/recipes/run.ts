@@ -2,19 +2,21 @@
  * Runs client recipes, such as locks and queues, on simulated clusters with leader changes. Each run tests one recipe, in a scenario
  * generated from the seed.
  *
- * Three to five processes run the same program (crew.ts). After the faults have ended, every program must succeed once more.
+ * Several processes run the same program (crew.ts). After the faults have ended, every program must succeed once more.
  *
  * In a quarter of the runs, clocks may drift more than leases tolerate. A process may then act on a lock that it has already lost, and only
  * fencing stops its writes. These runs skip the checks that rely on timing.
  */
 import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
-import { SeededRandom } from '../world/random.js';
+import { SeededRandom, type Stream } from '../world/random.js';
 import { drawChanceScenario, type Scenario, withPlan } from '../world/scenario.js';
-import { type Crew, Processes, RIGHT_CLOCK, type Setting } from './crew.js';
+import { type Crew, type Pace, Processes, RIGHT_CLOCK, type Setting } from './crew.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
 import { barrier, election, lock, semaphore } from './holds.js';
-import { queue, schedule } from './jobs.js';
+import { queue } from './queue/fleet.js';
+import { FLEET_PACE, forFleet, withPagesOf } from './queue/scenario.js';
+import { schedule } from './schedule.js';
 import { transact } from './transactions.js';
 
 export type RecipeName =
@@ -61,8 +63,14 @@ const SHORT_STORM_SHARE = 0.2;
 const SECOND_MS = 1_000;
 
 /** Generates the scenario for a recipe run from the seed. */
-export function recipeScenarioOf(seed: number): Scenario {
+export function recipeScenarioOf(seed: number, name?: RecipeName): Scenario {
   const random = new SeededRandom(seed).stream('recipe scenario');
+  const scenario = drawRecipeScenario(random);
+  if (name === 'queue') return forFleet(random, scenario);
+  return name === 'transact' ? { ...scenario, stormMs: SHORT_STORM_SHARE * scenario.stormMs } : scenario;
+}
+
+function drawRecipeScenario(random: Stream): Scenario {
   let drawn = drawChanceScenario(random);
   while (drawn.electionTicks * drawn.tickMs < ELECTION_MS_MIN) drawn = drawChanceScenario(random);
   const planned = random.chance(PLAN_CHANCE) ? withPlan(random, drawn) : drawn;
@@ -92,22 +100,20 @@ async function rest(): Promise<void> {
 
 /** Runs one simulation with the given recipe's workload. */
 export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunResult> {
-  return runCrew(CREWS[name], options, name === 'transact' ? SHORT_STORM_SHARE : 1);
+  const scenario = recipeScenarioOf(options.seed, name);
+  if (name !== 'queue') return runCrew(CREWS[name], options, scenario);
+  return withPagesOf(options.seed, () => runCrew(queue, options, scenario, FLEET_PACE));
 }
 
 export async function runCrew(
   makeCrew: (setting: Setting) => Crew,
   options: RunOptions,
-  stormShare = 1,
+  scenario: Scenario = recipeScenarioOf(options.seed),
+  pace?: Pace,
 ): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
   await import('@quorate/api/recipes/times');
-  const scenario = recipeScenarioOf(options.seed);
-  return await runWithGuests(
-    options,
-    { ...scenario, stormMs: stormShare * scenario.stormMs },
-    (world) => new Processes(world, makeCrew),
-  );
+  return await runWithGuests(options, scenario, (world) => new Processes(world, makeCrew, pace));
 }
 
 /** Runs one simulation, and lets the promise callbacks of its guests run between events. */

@@ -1,0 +1,84 @@
+/** Mutants of the queue: at least one for each rule in src/recipes/queue/ledger.ts. */
+import { type Edit, inApi, type Mutant } from '../mutant.js';
+
+const safety = { bug: 'own', kind: 'safety', recipe: 'queue' } as const;
+const liveness = { ...safety, kind: 'liveness' } as const;
+
+function inQueue(path: string, find: string, replace: string): Edit {
+  return inApi(`recipes/queue/${path}`, find, replace);
+}
+
+export const queues: readonly Mutant[] = [
+  {
+    ...safety,
+    name: 'interrupted-job-is-done',
+    planted: 'queue: a job whose handler was interrupted or has put it off is deleted',
+    edits: [
+      inQueue(
+        'attempt',
+        'claims.giveBack(this.claim, isJobError(error) ? error.postponeMs : 0)',
+        'finish({ claim: this.claim, job })',
+      ),
+    ],
+  },
+  {
+    ...liveness,
+    name: 'offer-never-lapses',
+    planted: 'queue: a job stays on offer to a dead worker',
+    edits: [inQueue('dispatch/dealer', 'madeMs > dueMs', 'true')],
+  },
+  {
+    ...liveness,
+    name: 'unknown-claim-is-kept',
+    planted: 'queue: a worker never runs a job whose claim has lost its response',
+    edits: [inQueue('worker', 'this.#orphans.add(id);', ';')],
+  },
+  {
+    ...safety,
+    name: 'claim-trusts-the-offer',
+    planted: 'queue: a claim does not check that the job is as it was offered',
+    edits: [inQueue('claims', 'op.txn(conditions, operations)', 'op.txn(conditions.slice(0, 1), operations)')],
+  },
+  {
+    ...safety,
+    name: 'completion-without-claim',
+    planted: 'queue: a completion commits whatever has become of its claim',
+    edits: [inQueue('claims', 'this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim)', '[]')],
+  },
+  {
+    ...safety,
+    name: 'turn-ends-early',
+    planted: "queue: a dispatcher ends a group's turn while its job is still queued",
+    edits: [inQueue('dispatch/groups', 'job !== 0 && behind === 0', 'false')],
+  },
+  {
+    ...safety,
+    name: 'group-in-order-of-ids',
+    planted: "queue: a group's jobs from one transaction run in the order of their ids",
+    edits: [inQueue('dispatch/groups', ' || one.sequence - other.sequence', '')],
+  },
+  {
+    ...safety,
+    name: 'permit-is-taken-twice',
+    planted: 'queue: a claim does not check that its permit of the rate limit is free',
+    edits: [inQueue('claims', 'conditions.push(when.absent(', 'void (when.absent(')],
+  },
+  {
+    ...safety,
+    name: 'stop-fails-the-attempt',
+    planted: 'queue: a handler that throws the abort of a stop has failed',
+    edits: [
+      inQueue(
+        'attempt',
+        "'threw the abort': { none: 'failed', stop: 'excused'",
+        "'threw the abort': { none: 'failed', stop: 'failed'",
+      ),
+    ],
+  },
+  {
+    ...safety,
+    name: 'deploy-is-a-crash',
+    planted: 'queue: a handler that outlasts close() counts as crashed',
+    edits: [inQueue('attempt', "this.#isExcused('outlasts close()')", 'false')],
+  },
+];

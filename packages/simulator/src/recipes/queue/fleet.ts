@@ -1,0 +1,170 @@
+/** The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. ledger.ts has the rules. */
+import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
+import { pause } from '@quorate/api/common/clock';
+import { persist } from '@quorate/api/recipes/retry';
+import { require } from '../../checks/violation.js';
+import type { Crew, Setting } from '../crew.js';
+import { Holders } from '../judges.js';
+import { Dispatchers } from './dispatchers.js';
+import { EFFECTS, KEYS, Ledger } from './ledger.js';
+import { Troubles } from './troubles.js';
+
+const WORKERS = 16;
+const PRODUCERS = 2;
+const JOBS_MAX = 30;
+const TTL_MS = 3_000;
+/** Fraction of the workers that have a dispatcher of their own. */
+const OWN_DISPATCHER_CHANCE = 0.12;
+/** Mean milliseconds between two deploys. */
+const DEPLOY_MS = 700;
+/** Milliseconds without faults in which some job must end. A dispatcher's periodic scan of the groups comes later, and so hides nothing. */
+const STUCK_MS = 30_000;
+
+/** A job's value, which says how its handler behaves. */
+interface Task {
+  readonly workMs: number;
+  readonly onAbort: 'throws the abort' | 'throws its own error' | 'goes on';
+  readonly failureChance: number;
+  readonly hasEffect: boolean;
+}
+
+export function queue(setting: Setting): Crew {
+  return new Fleet(setting);
+}
+
+class Fleet implements Crew {
+  readonly processes = WORKERS;
+  readonly judge: Ledger['judge'] = (state) => this.#ledger.judge(state);
+  readonly #setting: Setting;
+  readonly #options: QueueOptions<Task>;
+  readonly #groups: readonly (string | undefined)[];
+  readonly #ledger: Ledger;
+  readonly #dispatchers: Dispatchers;
+  readonly #troubles = new Map<string, Troubles>();
+  readonly #holders = new Map<string, Holders>();
+  /** The functions that stop the running workers, by their processes' names. */
+  readonly #stops = new Map<string, () => void>();
+  #jobs = 0;
+  #producers = PRODUCERS;
+  #isDone = false;
+
+  constructor(setting: Setting) {
+    const { pick, nowMs, fail } = setting;
+    const limit = pick([{}, {}, { rateLimit: { count: 3, perMs: 200 } }, { rateLimit: { count: 8, perMs: 1_000 } }]);
+    const rules = { attempts: pick([2, 3, 5]), ...limit };
+    const mayHaveCrashed = (process: string, claimedMs: number): boolean =>
+      !setting.areClocksRight || this.#troubles.get(process)?.hasAnySince(claimedMs - TTL_MS) === true;
+    this.#setting = setting;
+    this.#options = { ...rules, retryAfterMs: pick([0, 300]), ...pick([{}, { keepDoneMs: 3_600_000 }]) };
+    this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
+    this.#ledger = new Ledger({ ...rules, nowMs, mayHaveCrashed });
+    this.#dispatchers = new Dispatchers(setting);
+    setting.follow((events, keyTimeMs) => this.#ledger.see(events, keyTimeMs));
+    for (let i = 0; i < PRODUCERS; i += 1) this.#produce(setting.spawn()).catch(fail);
+    this.#operate(setting.spawn()).catch(fail);
+  }
+
+  onFault({ processName }: Store, forMs: number): void {
+    this.#troubles.get(processName)?.add(forMs);
+  }
+
+  /** Works until the process is deployed, or all jobs have ended. */
+  async program(store: Store): Promise<void> {
+    if (this.#isDone) return;
+    const { random, pick, sleep, fail } = this.#setting;
+    const troubles = new Troubles(this.#setting, store);
+    this.#troubles.set(store.processName, troubles);
+    if (random() >= OWN_DISPATCHER_CHANCE) this.#dispatchers.serve(store);
+    const options = { parallel: pick([1, 1, 2, 4]), ttlMs: TTL_MS, graceMs: pick([0, 0, 500, 60_000]) };
+    const handler: JobHandler<Task> = (job, context) => this.#handle(store, job, context);
+    store.queue(KEYS.name, this.#options).work(handler, options).catch(fail);
+    await new Promise<void>((resolve) => void this.#stops.set(store.processName, resolve));
+    // A frozen process sees the request to stop only when it wakes up, and a killed one never does.
+    await sleep(store, 0);
+    await store.close({ timeoutMs: pick([1_000, 3_000]) });
+    troubles.closed();
+  }
+
+  /** Deploys workers during the faults. No worker is replaced afterwards, because a new one could free a job that is stuck. */
+  async #operate(store: Store): Promise<void> {
+    const [setting, ledger] = [this.#setting, this.#ledger];
+    while (!setting.isOver) {
+      const busy = ledger.queued.flatMap(({ claim }) => claim?.process ?? []);
+      if (busy.length > 0) this.#stops.get(setting.pick(busy))?.();
+      await setting.sleep(store, setting.random() * 2 * DEPLOY_MS);
+    }
+    const calmMs = setting.nowMs();
+    while (this.#producers > 0 || ledger.queued.length > 0) {
+      require(setting.nowMs() - Math.max(calmMs, ledger.progressMs) < STUCK_MS, 'job stuck', () =>
+        `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id)}] have waited for ${STUCK_MS} ms`);
+      await setting.sleep(store, 200);
+    }
+    this.#isDone = true;
+    for (const stop of this.#stops.values()) stop();
+  }
+
+  async #produce(store: Store): Promise<void> {
+    const setting = this.#setting;
+    const work = store.queue(KEYS.name, this.#options);
+    const awaitEnd = async (id: string): Promise<void> => {
+      const found = await work.finished(id);
+      const { state, claim } = this.#ledger.accountOf(id);
+      const isKept = state !== 'done' || this.#options.keepDoneMs !== undefined;
+      const isRight = found?.state === state && found.result === (state === 'done' ? claim?.revision : undefined);
+      require(isKept ? isRight : found === undefined, 'one completion', () =>
+        `job ${id} is ${state} after the claim of revision ${claim?.revision}, and finished() gives ${JSON.stringify(found)}`);
+    };
+    let awaited: Promise<void> | undefined;
+    while (!setting.isOver && this.#jobs < JOBS_MAX) {
+      await setting.sleep(store, setting.random() * 1_500);
+      const jobs = Array.from({ length: setting.pick([1, 2, 4, 12]) }, () => this.#drawJob());
+      for (const { id } of (await persist(store, store.closed, () => work.addMany(jobs))) ?? []) {
+        this.#ledger.accountOf(id);
+        awaited ??= awaitEnd(id).catch(setting.fail);
+      }
+    }
+    await awaited;
+    this.#producers -= 1;
+  }
+
+  #drawJob(): NewJob<Task> {
+    const { pick, random } = this.#setting;
+    const group = pick(this.#groups);
+    const value: Task = {
+      workMs: random() * pick([0, 10, 500, group === undefined ? 6_000 : 1_500]),
+      onAbort: pick(['throws the abort', 'throws its own error', 'goes on', 'goes on']),
+      failureChance: pick([0, 0, 0, 0.5]),
+      hasEffect: random() < 0.4,
+    };
+    this.#jobs += 1;
+    // The first letter keeps the order of the ids apart from that of the jobs.
+    const id = `${pick(['x', 'y', 'z'])}${this.#jobs}`;
+    return { value, id, priority: pick([-1, 0, 0, 1]), delayMs: pick([0, 0, 0, 1_000]), ...(group && { group }) };
+  }
+
+  async #handle(
+    store: Store,
+    job: Job<Task>,
+    { signal, completion }: Parameters<JobHandler<Task>>[1],
+  ): Promise<number> {
+    const setting = this.#setting;
+    const { id, value: task, revision } = job;
+    const { spent, returned } = this.#ledger.accountOf(id);
+    const holders = this.#holders.get(id) ?? new Holders('one claim', 1);
+    this.#holders.set(id, holders);
+    const workMs = setting.isOver ? 0 : task.workMs;
+    const work = (): Promise<void> =>
+      task.onAbort === 'goes on' ? setting.sleep(store, workMs) : pause(store.clock, workMs, signal);
+    await (setting.areClocksRight ? holders.during({ signal }, work).catch(setting.fail) : work());
+    if (task.onAbort === 'throws the abort') signal.throwIfAborted();
+    if (task.onAbort === 'throws its own error' && signal.aborted) throw new Error('interrupted');
+    if (setting.random() < 0.05) throw new JobError('not yet', { postponeMs: setting.pick([0, 300]) });
+    if (setting.random() < task.failureChance) {
+      spent.add(revision);
+      throw new Error('by chance');
+    }
+    if (task.hasEffect) completion.do(op.put(EFFECTS + id, String(revision)));
+    returned.set(revision, task.hasEffect);
+    return revision;
+  }
+}

@@ -1,0 +1,50 @@
+/** The cluster, the pace and the pages of a queue's run. */
+import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
+import { SeededRandom, type Stream } from '../../world/random.js';
+import type { Scenario } from '../../world/scenario.js';
+import type { Pace } from '../crew.js';
+
+const MiB = 1024 * 1024;
+
+export const FLEET_PACE: Pace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
+
+/** Returns a cluster that changes its leader often and is otherwise cheap to simulate, so that a run's CPU time goes to the workers. */
+export function forFleet(random: Stream, drawn: Scenario): Scenario {
+  return {
+    ...drawn,
+    members: 3,
+    stormMs: random.between(4_000, 7_000),
+    plan: 'none',
+    faults: { transfer: 3, crash: 2, stop: 1, pause: 1, partition: 1 },
+    faultIntervalMs: random.between(1_000, 3_000),
+    faultDurationMs: random.magnitude(250, 3),
+    tickMs: 100,
+    heartbeatTicks: 1,
+    electionTicks: 5,
+    requestTimeoutTicks: 30,
+    latencyMinMs: 1,
+    latencyMaxMs: random.pick([2, 10]),
+    dropChance: 0,
+    duplicateChance: 0,
+    diskLatencyMinMs: 1,
+    diskLatencyMaxMs: random.pick([2, 10]),
+    segmentBytes: MiB / 4,
+    snapshotLogBytesMin: MiB,
+    snapshotBytesPerSecondMax: 64 * MiB,
+    historyBytesMax: random.pick([MiB / 128, MiB]),
+    limits: {},
+    thinkMs: 500,
+    valueBytesMax: 64,
+  };
+}
+
+/** Gives half of the seeds pages so short that a few jobs make a long queue. */
+export async function withPagesOf<Result>(seed: number, run: () => Promise<Result>): Promise<Result> {
+  const { pageJobs } = Backlog;
+  Backlog.pageJobs = new SeededRandom(seed).stream('pages').pick([4, 8, pageJobs, pageJobs]);
+  try {
+    return await run();
+  } finally {
+    Backlog.pageJobs = pageJobs;
+  }
+}

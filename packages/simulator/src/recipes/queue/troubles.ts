@@ -1,0 +1,68 @@
+/**
+ * Records the troubles of one worker's process that justify a crash in a job's record. The store cannot tell a dead worker from one that is
+ * frozen or cut off. A deploy is no such trouble, and neither is a single failed call that the worker has time to repeat.
+ */
+import { Store, StoreError } from '@quorate/api';
+import type { Setting } from '../crew.js';
+
+/** Milliseconds from which a call is slow enough to endanger a lease. */
+const SLOW_MS = 500;
+/** Milliseconds within which a worker repeats a call after its first failure. */
+const REPEAT_MS = 100;
+
+export class Troubles {
+  readonly #setting: Setting;
+  readonly #pending = new Set<{ readonly begunMs: number }>();
+  /** The times at which calls have failed. */
+  readonly #failures: number[] = [];
+  /** Time at which the last trouble ends. */
+  #untilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(setting: Setting, store: Store) {
+    this.#setting = setting;
+    const backend = Store.backendOf(store);
+    const { leases } = backend;
+    backend.txn = this.#observed(backend.txn.bind(backend));
+    backend.range = this.#observed(backend.range.bind(backend));
+    leases.grant = this.#observed(leases.grant.bind(leases));
+    leases.keepAliveOnce = this.#observed(leases.keepAliveOnce.bind(leases));
+  }
+
+  /** Records a trouble that begins now. */
+  add(forMs = 0): void {
+    this.#untilMs = Math.max(this.#untilMs, this.#setting.nowMs() + forMs);
+  }
+
+  /** Call this when close() has returned. Its timeout may have cut a write short. */
+  closed(): void {
+    if (this.#pending.size > 0 || this.#failuresSince(this.#setting.nowMs() - REPEAT_MS) > 0) this.add();
+  }
+
+  hasAnySince(sinceMs: number): boolean {
+    const isWaiting = [...this.#pending].some(({ begunMs }) => this.#setting.nowMs() - begunMs > SLOW_MS);
+    return isWaiting || this.#untilMs >= sinceMs || this.#failuresSince(sinceMs) > 1;
+  }
+
+  #failuresSince(sinceMs: number): number {
+    return this.#failures.filter((atMs) => atMs >= sinceMs).length;
+  }
+
+  #observed<Given extends unknown[], Result>(call: (...given: Given) => Promise<Result>): typeof call {
+    const { nowMs } = this.#setting;
+    return async (...given) => {
+      const pending = { begunMs: nowMs() };
+      this.#pending.add(pending);
+      try {
+        return await call(...given);
+      } catch (error) {
+        this.#failures.push(nowMs());
+        // A claim that a lost member has passed on may commit after the worker's last look at its claims.
+        if (error instanceof StoreError && error.code === 'outcome-unknown') this.add();
+        throw error;
+      } finally {
+        this.#pending.delete(pending);
+        if (nowMs() - pending.begunMs > SLOW_MS) this.add();
+      }
+    };
+  }
+}
