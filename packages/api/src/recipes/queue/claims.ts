@@ -94,12 +94,13 @@ export class Claims {
   }
 
   /** Gives back the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
-  async giveBackUnknown(lease: Lease): Promise<void> {
+  async giveBackUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
     if (!this.#mayHoldUnknown) return;
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
     const read = await this.persist(signal, () => this.#store.kv.range({ prefix, signal }));
     for (const found of read?.keyValues ?? []) {
-      const claim = found.lease === lease.id && (await this.recover(textOf(found.key).slice(prefix.length), lease));
+      const id = textOf(found.key).slice(prefix.length);
+      const claim = found.lease === lease.id && !known.has(id) && (await this.recover(id, lease));
       if (claim) await this.giveBack(claim);
     }
   }
@@ -171,7 +172,8 @@ export class Claims {
   /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */
   async excuse(claim: Claim): Promise<void> {
     this.#excused.add(claim);
-    await commit(this.#store, [this.#isMine(claim)], [op.delete(this.#keys.mark(claim.company, claim.id))]);
+    const deletion = op.delete(this.#keys.mark(claim.company, claim.id));
+    await this.persist(this.#store.closed, () => commit(this.#store, [this.#isMine(claim)], [deletion]));
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */

@@ -93,11 +93,13 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   /** Runs jobs until the worker is stopped. Calls `reached` when the store has responded. */
   async run(reached: () => void): Promise<void> {
-    const { store, queue, claims, hooks } = this.#place;
+    const { store, queue, hooks } = this.#place;
     const { signal } = this.#ends;
     this.#isolation.join(this);
     const forget = store.hold(async () => {
-      await Promise.all(Array.from(this.#attempts.values(), (attempt) => attempt.abandon()));
+      const abandoned = Array.from(this.#attempts.values(), (attempt) => attempt.abandon());
+      // A handler that outlasts close() keeps this method from reaching its end.
+      if (abandoned.length > 0) await Promise.all([...abandoned, this.#giveBackUnknown()]);
     });
     const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
       reached();
@@ -109,11 +111,16 @@ class Worker<Type> implements Neighbour, OffersOwner {
     await Promise.all(this.#slots);
     forget();
     this.#isolation.leave(this);
-    const { lease } = this.#presence;
-    // After an error, the claims end with the lease.
-    if (lease !== undefined && this.#problem === undefined) await claims.giveBackUnknown(lease).catch(() => {});
+    await this.#giveBackUnknown();
     await Promise.all([this.#presence.end(), ...hooks]);
     if (this.#problem !== undefined) throw this.#problem.error;
+  }
+
+  async #giveBackUnknown(): Promise<void> {
+    const { lease } = this.#presence;
+    // After an error, the claims end with the lease.
+    if (lease === undefined || this.#problem !== undefined) return;
+    await this.#place.claims.giveBackUnknown(lease, this.#busy).catch(() => {});
   }
 
   fill(): void {

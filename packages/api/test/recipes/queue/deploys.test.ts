@@ -1,7 +1,7 @@
 /** Tests that an attempt counts only a job's own failures, and that no job or hook stops the others. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { JobError, op, type Store } from '@quorate/api';
+import { JobError, op, Store, StoreError } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 
 const wait = (store: Store, ms: number) => new Promise<void>((resolve) => void store.clock.after(ms, resolve));
@@ -24,6 +24,32 @@ test('deploys during a long job use up no attempt, and a late completion still c
   }
   assert.deepEqual([attempts, await store.value('done').json().get()], [[1, 1, 1, 1], 1]);
 });
+
+for (const lost of ['the request that excuses it', "the response to another job's claim"]) {
+  test(`[J7] a deploy during a long job uses up no attempt if ${lost} is lost`, async (t) => {
+    await using store = testStore();
+    const [queue, app] = [store.queue('q'), store.another()];
+    await queue.add(1);
+    void app.queue('q').work(() => wait(app, 120_000), { parallel: 2 });
+    await store.clock.advance(500);
+    const backend = Store.backendOf(app);
+    const txn = backend.txn.bind(backend);
+    const isClaim = lost.endsWith('claim');
+    const deploy = (): void => void app.close({ timeoutMs: 10_000 }).then(() => app.crash());
+    const losing: typeof txn = async (...given) => {
+      if (isClaim) await txn(...given).then(deploy);
+      throw new StoreError('unavailable', 'unknown', 'the connection was lost');
+    };
+    t.mock.method(backend, 'txn', losing, { times: 1 });
+    if (!isClaim) deploy();
+    await queue.add(2);
+    await store.clock.advance(30_000);
+    const attempts: number[] = [];
+    void queue.work(({ attempt }) => attempts.push(attempt));
+    await store.clock.advance(500);
+    assert.deepEqual(attempts, [1, 1]);
+  });
+}
 
 test('a stop excuses only what its abort has caused', async () => {
   const declined = new Error('declined');
