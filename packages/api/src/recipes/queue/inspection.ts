@@ -202,9 +202,13 @@ export async function* jobsOf<Type>(
 /** Returns the ids of all jobs in a state, in the order of a listing. */
 export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState, call: CallOptions): Promise<string[]> {
   if (state === 'waiting') {
-    const { entries } = await new Backlog(keys, Number.POSITIVE_INFINITY).read(store, call);
+    const backlog = new Backlog(keys, Number.POSITIVE_INFINITY);
+    const { entries } = await backlog.read(store, call);
     const waiting = [...entries].filter((entry) => entry.isWaiting);
-    return waiting.toSorted(byRank).map(({ id }) => id);
+    const ids = waiting.toSorted(byRank).map(({ id }) => id);
+    if (!waiting.some((entry) => entry.isBehind)) return ids;
+    const lines = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
+    return inGroupOrder(ids, keys, lines.keyValues);
   }
   const prefix = keys.of(HOMES[state], '');
   const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
@@ -213,6 +217,32 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
   return ranked
     .toSorted((one, other) => one.rank - other.rank)
     .map(({ found }) => textOf(found.key).slice(prefix.length));
+}
+
+/** Moves each job back until it follows the earlier jobs of its group. `lines` are the keys of all groups. */
+function inGroupOrder(ids: readonly string[], keys: QueueKeys, lines: readonly KeyValue[]): string[] {
+  const places = lines
+    .flatMap((found) => {
+      const [key, value] = [textOf(found.key), textOf(found.value)];
+      const line = keys.lineIn(key);
+      if (line === undefined) return [];
+      // The job that has the turn is first, although its key may be the newest.
+      if (key === line) return { line, id: value, revision: 0, sequence: 0 };
+      return { line, id: key.slice(line.length), revision: found.modRevision, sequence: Number(value) };
+    })
+    .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
+  const jobs = new Map(ids.map((id, position) => [id, { id, position, place: 0 }]));
+  const lastPositions = new Map<string, number>();
+  for (const [place, { line, id }] of places.entries()) {
+    const job = jobs.get(id);
+    if (job === undefined) continue;
+    job.position = Math.max(job.position, lastPositions.get(line) ?? 0);
+    job.place = place;
+    lastPositions.set(line, job.position);
+  }
+  return [...jobs.values()]
+    .toSorted((one, other) => one.position - other.position || one.place - other.place)
+    .map(({ id }) => id);
 }
 
 export async function workersOf(
