@@ -11,6 +11,7 @@ export interface AddOptions extends ClientOptions {
   readonly id?: string;
   readonly delay?: number;
   readonly priority?: number;
+  readonly group?: string;
   readonly attempts?: number;
 }
 
@@ -31,7 +32,7 @@ const QUEUE_CHANGES = { pause: 'paused', resume: 'resumed', destroy: 'destroyed'
 const CHANGED_MAX = 16;
 
 export async function add(io: CliIo, name: string, json: string, options: AddOptions): Promise<void> {
-  const { id, delay, priority = 0, attempts } = options;
+  const { id, delay, priority = 0, group, attempts } = options;
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -43,7 +44,13 @@ export async function add(io: CliIo, name: string, json: string, options: AddOpt
     const problem = `the number ${changed} would become ${JSON.stringify(Number(changed))}, because JavaScript cannot hold it`;
     throw new CliFailure(EXIT.usage, `${problem}; put double quotes around it`);
   }
-  const settings = { priority, delayMs: delay ?? 0, ...(id !== undefined && { id }), ...(attempts && { attempts }) };
+  const settings = {
+    priority,
+    delayMs: delay ?? 0,
+    ...(id !== undefined && { id }),
+    ...(group !== undefined && { group }),
+    ...(attempts && { attempts }),
+  };
   const result = await withStore(io, options, (store) => store.queue(name).add(value, settings));
   if (!result.added) io.err('not added: a job with this id exists, or was done a short while ago\n');
   print(io, options, result, `${printable(result.id)}\n`);

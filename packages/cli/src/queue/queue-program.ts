@@ -31,7 +31,12 @@ function addReports(queue: Command, io: CliIo): void {
     .action(async (name: string, options: ClientOptions) => (await import('./reports.js')).show(io, name, options));
   const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
     .argument('<queue>')
-    .addOption(new Option('--state <state>', 'only the jobs in this state').choices(STATES))
+    .addOption(
+      new Option('--state <state>', 'only the jobs in this state; kept results are listed only with done').choices([
+        ...STATES,
+        'done',
+      ]),
+    )
     .option('--limit <number>', 'most jobs to print; 0 for all', integerFrom(0), 100)
     .action(async (name: string, options: JobsOptions) => (await import('./reports.js')).jobs(io, name, options));
   examples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
@@ -50,6 +55,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
     .option('--id <id>', 'a job with a known id is not added again (default: random)')
     .option('--delay <duration>', 'time before the job may start', (value) => parseDuration(value))
     .option('--priority <number>', 'jobs with a higher priority start first (default: 0)', integerFrom(-1_000_000))
+    .option('--group <name>', 'the jobs of one group run one at a time, in order (default: none)')
     .option('--attempts <number>', "most attempts (default: the worker's setting)", integerFrom(1))
     .action(async (name: string, value: string, options: AddOptions) =>
       (await import('./changes.js')).add(io, name, value, options),

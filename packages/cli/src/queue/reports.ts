@@ -18,12 +18,13 @@ export interface JobsOptions extends ClientOptions {
   readonly limit: number;
 }
 
-/** Number of characters of a value or an error that a row of a table shows. */
+/** Number of characters of a value, a result or an error that a row of a table shows. */
 const CELL_CHARS = 60;
 /** Number of queues that are counted at a time. */
 const COUNTED_MAX = 32;
 const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED', 'WORKERS'];
 
+type Row = readonly (string | undefined)[];
 type Summary = QueueCounts & { readonly name: string };
 
 export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
@@ -36,12 +37,7 @@ export async function list(io: CliIo, prefix: string, options: ClientOptions): P
         ...(await Promise.all(page.map(async (name) => ({ name, ...(await store.queue(name).counts()) })))),
       );
     }
-    print(
-      io,
-      options,
-      summaries,
-      names.length === 0 ? 'no queues\n' : table([COUNTS_HEAD, ...summaries.map(countsRow)]),
-    );
+    print(io, options, summaries, names.length === 0 ? 'no queues\n' : countsTable(summaries));
   });
 }
 
@@ -50,8 +46,9 @@ export async function show(io: CliIo, name: string, options: ClientOptions): Pro
     const summary = { name, ...(await requireQueue(store, name)) };
     const workers = await store.queue(name).workers();
     const head = ['WORKER', 'SINCE', 'PARALLEL', 'ATTEMPTS', 'RETRY AFTER', 'KEEPS FAILED', 'TTL'];
-    const more = workers.length === 0 ? '' : `\n${table([head, ...workers.map(workerRow)])}`;
-    print(io, options, { ...summary, workers }, table([COUNTS_HEAD, countsRow(summary)]) + more);
+    const more =
+      workers.length === 0 ? '' : `\n${tableWith(head, ['RATE LIMIT', 'KEEPS DONE'], workers.map(workerRow))}`;
+    print(io, options, { ...summary, workers }, countsTable([summary]) + more);
   });
 }
 
@@ -59,7 +56,8 @@ export async function jobs(io: CliIo, name: string, options: JobsOptions): Promi
   const { state, limit, json } = options;
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
-    const rows = [['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR']];
+    const head = ['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR'];
+    const rows: Row[] = [];
     let count = 0;
     for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(state === undefined ? {} : { state }))) {
       if (count === limit && limit > 0) {
@@ -70,7 +68,7 @@ export async function jobs(io: CliIo, name: string, options: JobsOptions): Promi
       if (json === true) io.out(`${JSON.stringify(printed(job))}\n`);
       else rows.push(jobRow(printed(job)));
     }
-    if (json !== true) io.out(count === 0 ? 'no jobs\n' : table(rows));
+    if (json !== true) io.out(count === 0 ? 'no jobs\n' : tableWith(head, ['GROUP', 'RESULT'], rows));
   });
 }
 
@@ -82,13 +80,16 @@ export async function get(io: CliIo, name: string, id: string, options: ClientOp
     id: job.id,
     state: job.state,
     priority: job.priority,
+    group: job.group,
     failures: job.attempts === undefined ? job.failures : `${job.failures} of ${job.attempts}`,
     added: job.addedAt && timeOf(job.addedAt),
     due: job.dueAt && timeOf(job.dueAt),
     worker: job.process,
     failed: job.failedAt && timeOf(job.failedAt),
+    done: job.doneAt && timeOf(job.doneAt),
     error: job.error,
     value: JSON.stringify(job.value),
+    result: JSON.stringify(job.result),
   };
   const rows = Object.entries(fields).flatMap(([field, value]) =>
     value === undefined ? [] : [[field, String(value)]],
@@ -114,29 +115,48 @@ async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
 
 /** JSON.parse() takes deeper values than JSON.stringify(), which runs out of stack. One such job must not end a list. */
 function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
-  try {
-    JSON.stringify([[job]]);
-    return job;
-  } catch {
-    return { ...job, value: '(a value that is nested too deeply to be shown)' };
-  }
+  const [value, result] = [job.value, job.result].map((one) => {
+    try {
+      JSON.stringify([[[one]]]);
+      return one;
+    } catch {
+      return '(a value that is nested too deeply to be shown)';
+    }
+  });
+  return { ...job, value, result };
 }
 
-function countsRow({ name, paused, running, waiting, delayed, failed, workers }: Summary): readonly string[] {
+/** An `optional` column appears only if a row has a value for it. These columns come last, so that scripts find the others in place. */
+function tableWith(head: readonly string[], optional: readonly string[], rows: readonly Row[]): string {
+  const titles = [...head, ...optional];
+  const columns = [...titles.keys()].filter((at) => at < head.length || rows.some((row) => row[at] !== undefined));
+  return table([titles, ...rows].map((row) => columns.map((at) => row[at] ?? '-')));
+}
+
+function countsTable(summaries: readonly Summary[]): string {
+  return tableWith(COUNTS_HEAD, ['DONE'], summaries.map(countsRow));
+}
+
+function countsRow({ name, paused, running, waiting, delayed, failed, workers, done }: Summary): Row {
   const state = paused ? 'paused' : workers === 0 && running === 0 ? 'no workers' : 'active';
-  return [name, state, ...[running, waiting, delayed, failed, workers].map(String)];
+  return [name, state, ...[running, waiting, delayed, failed, workers].map(String), done?.toString()];
 }
 
-function workerRow(worker: QueueWorker): readonly string[] {
+function workerRow(worker: QueueWorker): Row {
   const { process, startedAt, parallel, attempts, retryAfterMs, retryAfterMaxMs, keepFailedMs, ttlMs } = worker;
   const pauses = [...new Set([retryAfterMs, retryAfterMaxMs])].map(durationOf).join(' to ');
   const kept = keepFailedMs === undefined ? 'for ever' : durationOf(keepFailedMs);
-  return [process, timeOf(startedAt), String(parallel), String(attempts), pauses, kept, durationOf(ttlMs)];
+  const { rateLimit, keepDoneMs } = worker;
+  const optional = [
+    rateLimit && `${rateLimit.count} per ${durationOf(rateLimit.perMs)}`,
+    keepDoneMs === undefined ? undefined : durationOf(keepDoneMs),
+  ];
+  return [process, timeOf(startedAt), String(parallel), String(attempts), pauses, kept, durationOf(ttlMs), ...optional];
 }
 
-function jobRow({ id, state, addedAt, priority, failures, value, error = '' }: QueuedJob<unknown>): string[] {
-  const texts = [JSON.stringify(value), error].map((text) =>
-    text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
+function jobRow({ id, state, addedAt, priority, failures, value, error = '', group, result }: QueuedJob<unknown>): Row {
+  const texts = [JSON.stringify(value), error, group, JSON.stringify(result)].map((text) =>
+    text !== undefined && text.length > CELL_CHARS ? `${text.slice(0, CELL_CHARS - 3)}...` : text,
   );
   return [id, state, timeOf(addedAt), String(priority), String(failures), ...texts];
 }

@@ -52,11 +52,34 @@ testModes('the queue commands show and change jobs', async (t, mode) => {
   }
 });
 
+testModes('the queue commands show groups, the rate limit and kept results', async (t, mode) => {
+  const { address } = await mode.runEtcd(t);
+  const out = async (...argv: readonly string[]): Promise<string> =>
+    (await mode.quorate(['queue', ...argv, '-e', address])).out;
+  const store = await connect(mode.clientOptions([address]));
+  try {
+    await out('add', 'q', '1', '--id', 'a', '--group', 'g\x1b');
+    assert.match(await out('jobs', 'q'), /ERROR +GROUP\na +waiting .* g\\x1b\n$/);
+    const queue = store.queue('q', { rateLimit: { count: 10, perMs: 90_000 }, keepDoneMs: 3_600_000 });
+    void queue.work(() => `\x9b${'x'.repeat(100)}`);
+    const job = await queue.finished('a');
+    assert.match(await out('list'), /WORKERS +DONE\nq +active +0 +0 +0 +0 +1 +1\n$/);
+    assert.match(await out('show', 'q'), /TTL +RATE LIMIT +KEEPS DONE\n.* 10 per 90s +1h\n$/);
+    assert.equal(await out('jobs', 'q'), 'no jobs\n');
+    assert.match(await out('jobs', 'q', '--state', 'done'), /GROUP +RESULT\na +done .* "\\x9bx{55}\.\.\.\n$/);
+    assert.match(await out('get', 'q', 'a'), /\ngroup +g\\x1b\n.*\ndone +20\S+Z\nvalue +1\nresult +"\\x9bx{100}"\n$/s);
+    assert.deepEqual(JSON.parse(await out('get', 'q', 'a', '--json')), job);
+  } finally {
+    await store.close();
+  }
+});
+
 testModes('the queue commands refuse mistakes, and print stored text as text', async (t, mode) => {
   const { address } = await mode.runEtcd(t);
   const run = (...argv: readonly string[]): Promise<Ran> => mode.quorate(['queue', ...argv, '-e', address]);
   assert.deepEqual(await run('pause', 'mial'), { code: 3, out: '', err: 'quorate: there is no queue mial\n' });
   assert.equal((await run('get', 'mail', 'a')).code, 3);
+  assert.match((await run('add', 'q', '1', '--group', '')).err, /group.*1 to 256/);
   for (const argv of [
     ['add', 'q', 'hello'],
     ['add', 'q', '{"order":1234567890123456789}'],

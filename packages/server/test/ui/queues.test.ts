@@ -54,9 +54,54 @@ test('a queue has its counts, its oldest waiting job, and its jobs in the order 
     await page.outcome('job/change', { queue: 'q', id: '00001', change: 'retry' }),
     await page.outcome('job/add', { queue: 'q', json: '1', id: '00001' }),
     await page.outcome('job/add', { queue: 'q', json: '{' }),
-    await page.outcome('jobs', { queue: 'q', state: 'done' }),
+    await page.outcome('jobs', { queue: 'q', state: 'lost' }),
   ];
   assert.deepEqual(refusals, ['404 not-found', '409 conflict', '400 invalid-argument', '400 invalid-argument']);
+});
+
+test('a waiting job follows the earlier jobs of its group, whatever its id and priority', async (t) => {
+  const { store, page } = await runPage(t);
+  const queue = store.queue('q');
+  const group = 'shop/7';
+  await queue.add(0, { id: 'early' });
+  await queue.addMany(['c', 'b', 'a'].map((id) => ({ value: 0, id, group })));
+  await queue.add(0, { id: 'late' });
+  await page.call('job/add', { queue: 'q', json: '0', id: 'urgent', group, priority: 5 });
+  await queue.add(0, { id: 'other', group: 'other', priority: 1 });
+  const waiting = (field: string): Promise<unknown[]> => all(page, 'jobs', { queue: 'q', state: 'waiting' }, field);
+  const order = ['other', 'early', 'c', 'b', 'a', 'urgent', 'late'];
+  assert.deepEqual(await waiting('id'), order);
+  assert.deepEqual(await waiting('group'), ['other', undefined, group, group, group, group, undefined]);
+  assert.equal(await page.outcome('job/add', { queue: 'q', json: '0', group: '' }), '400 invalid-argument');
+
+  await queue.pause();
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  void queue.work(() => {}, { signal: stopping.signal });
+  await waitUntil(async () => (await store.kv.get('q/.queue/behind/c')) === undefined, 'the first job has the turn');
+  assert.deepEqual(await waiting('id'), order);
+});
+
+test('a list has only the beginning of kept results, and a worker has its rate limit', async (t) => {
+  const { store, page } = await runPage(t);
+  const settings = { rateLimit: { count: 10, perMs: 1_000 }, keepDoneMs: 3_600_000 };
+  const [queue, result] = [store.queue('q', settings), 'x'.repeat(1_000_000)];
+  const stopping = new AbortController();
+  t.after(() => stopping.abort());
+  void queue.work(() => result, { signal: stopping.signal });
+  await queue.addMany(idsTo(6).map((id) => ({ value: 0, id, group: 'g' })));
+  const last = await queue.finished('00005');
+  const shown = await page.call('queue', { name: 'q' });
+  const { rateLimit, keepDoneMs } = shown.workers[0];
+  assert.deepEqual([shown.queue.done, { rateLimit, keepDoneMs }], [6, settings]);
+  const { rows } = await page.call('jobs', { queue: 'q', state: 'done' });
+  assert.deepEqual([rows.length, rows[0].result], [5, { json: `"${'x'.repeat(159)}`, bytes: result.length + 2 }]);
+  const { job } = await page.call('job', { queue: 'q', id: '00005' });
+  assert.deepEqual([job.state, job.doneAt, job.result.json], ['done', last?.doneAt, `"${result}"`]);
+
+  await page.call('jobs/change-failed', { queue: 'q', change: 'remove', seenRevision: shown.revision });
+  await page.call('job/change', { queue: 'q', id: '00005', change: 'remove' });
+  assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'done' }, 'id'), idsTo(5));
 });
 
 test('a long queue is listed by id, also where few of its jobs wait', async (t) => {

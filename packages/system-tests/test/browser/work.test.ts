@@ -25,12 +25,13 @@ async function assertNoMarkup(page: Page): Promise<void> {
 
 browserTest('a failed job is retried, and a worker finishes it', async ({ t, store, open, mode }) => {
   const name = `retried/${HTML}`;
-  const queue = store.queue<string>(name, { attempts: 1 });
+  const queue = store.queue<string>(name, { attempts: 1, rateLimit: { count: 100, perMs: 90_000 }, keepDoneMs: ttlMs });
   const done: string[] = [];
   let isBroken = true;
-  const handler = ({ id }: { readonly id: string }): void => {
+  const handler = ({ id }: { readonly id: string }): string => {
     if (isBroken) throw new Error(`broken ${HTML}`);
     done.push(id);
+    return `result ${id}`;
   };
   void queue.work(handler, { ttlMs, signal: signalOf(t), onFailure: () => {} });
   for (const id of [HTML, 'second', 'third']) await queue.add(`value ${HTML}`, { id });
@@ -56,15 +57,24 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
   await press(page, 'Retry 2 failed jobs');
   await page.getByText('No failed jobs').waitFor();
   await waitUntil(() => done.length === 3, 'the worker finishes all jobs');
+  await page.getByRole('tab', { name: 'Done 3' }).click();
+  const result = JSON.stringify(`result ${HTML}`);
+  await page.getByRole('table', { name: 'Done jobs' }).getByText(result).click();
+  await page.getByLabel('Details').getByText(result).waitFor();
+  await page.getByRole('table', { name: 'Workers' }).getByText('100 per 90 s').waitFor();
+  await assertNoMarkup(page);
 
   await press(page, 'Pause');
   await page.getByText('This queue is paused.').waitFor();
   await press(page, 'Add job');
   await page.getByLabel('Id', { exact: true }).fill('added');
   await page.getByLabel('Value', { exact: true }).fill('"typed"');
+  await page.getByLabel('Group', { exact: true }).fill(HTML);
   await press(page, 'Add the job');
   await page.getByRole('table', { name: 'Waiting jobs' }).getByText('added', { exact: true }).waitFor();
   assert.equal((await queue.get('added'))?.value, 'typed');
+  await page.getByRole('table', { name: 'Waiting jobs' }).getByText(HTML).waitFor();
+  await assertNoMarkup(page);
   await press(page, 'Remove');
   await press(page, 'Remove the job');
   await page.getByText('No waiting jobs').waitFor();

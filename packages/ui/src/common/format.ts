@@ -38,6 +38,18 @@ export function formatDuration(ms: number): string {
   return ms < 10_000 ? withUnit(ms / 1000, 's') : formatAge(ms);
 }
 
+const SETTING_UNITS = [
+  ['h', 3_600_000],
+  ['min', 60_000],
+  ['s', 1000],
+] as const;
+
+/** Returns a configured span without rounding it, such as "90 s" or "24 h". */
+export function formatSetting(ms: number): string {
+  const [unit, unitMs] = SETTING_UNITS.find(([, one]) => ms % one === 0) ?? ['ms', 1];
+  return `${formatNumber(ms / unitMs)}\u00a0${unit}`;
+}
+
 /** Returns "5 min ago", "now" or "in 5 min". */
 export function formatRelative(atMs: number, nowMs: number): string {
   const age = nowMs - atMs;

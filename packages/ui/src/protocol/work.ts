@@ -17,10 +17,13 @@ export interface Paged<Row> {
   readonly total?: number | undefined;
 }
 
-export type JobState = 'running' | 'waiting' | 'delayed' | 'failed';
+export type OpenState = 'running' | 'waiting' | 'delayed' | 'failed';
+export type JobState = OpenState | 'done';
 
-export interface QueueRow extends Readonly<Record<JobState, number>> {
+export interface QueueRow extends Readonly<Record<OpenState, number>> {
   readonly name: string;
+  /** Number of finished jobs that are kept. Absent if there is none. */
+  readonly done?: number | undefined;
   readonly workers: number;
   readonly paused: boolean;
   /** The oldest waiting job. `isExact` is false in a large queue, which may have an older one. */
@@ -34,20 +37,30 @@ export interface Worker {
   readonly startedAt: number;
   readonly parallel: number;
   readonly attempts: number;
+  readonly rateLimit?: { readonly count: number; readonly perMs: number } | undefined;
+  readonly keepDoneMs?: number | undefined;
 }
 
-export interface Job {
+/** A job's value or result. */
+export interface JsonText {
+  /** A list has only the beginning. */
+  readonly json: string;
+  /** Size of the whole JSON. */
+  readonly bytes: number;
+}
+
+export interface Job extends JsonText {
   readonly id: string;
   readonly state: JobState;
-  /** The value as JSON. A list has only its beginning. */
-  readonly json: string;
-  readonly bytes: number;
+  readonly group?: string | undefined;
+  readonly result?: JsonText | undefined;
   readonly priority: number;
   readonly failures: number;
   readonly attempts?: number | undefined;
   readonly error?: string | undefined;
   readonly addedAt?: number | undefined;
   readonly failedAt?: number | undefined;
+  readonly doneAt?: number | undefined;
   readonly dueAt?: number | undefined;
   readonly process?: string | undefined;
 }
@@ -153,11 +166,18 @@ export type WorkCalls = {
     request: { queue: string; change: 'retry' | 'remove'; seenRevision: number; after?: string | undefined };
     response: { changed: number; next?: string | undefined };
   };
-  /** `job` is absent if the job is done or removed. `lease` belongs to the claim of a running job. */
+  /** `job` is absent if the job is removed, or done and not kept. `lease` belongs to the claim of a running job. */
   job: { request: { queue: string; id: string }; response: { job?: Job | undefined; lease?: LeaseTimes | undefined } };
   'job/change': { request: { queue: string; id: string; change: JobChange }; response: Nothing };
   'job/add': {
-    request: { queue: string; json: string; id?: string | undefined; delayMs?: number; priority?: number };
+    request: {
+      queue: string;
+      json: string;
+      id?: string | undefined;
+      group?: string | undefined;
+      delayMs?: number;
+      priority?: number;
+    };
     response: { id: string };
   };
   schedules: { request: NamesRequest; response: Paged<Schedule> };

@@ -42,7 +42,7 @@ export const WORK_CALLS: Table<WorkCalls> = {
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
     done(store.queue(given.name)[given.change]({ signal })),
   ),
-  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES), after }, listJobs, { isSlow: true }),
+  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES, 'done'), after }, listJobs, { isSlow: true }),
   'jobs/change-failed': write(
     { queue: name, change: checks.oneOf('retry', 'remove'), seenRevision: checks.integer(1), after },
     changeFailed,
@@ -56,6 +56,7 @@ export const WORK_CALLS: Table<WorkCalls> = {
       queue: name,
       json,
       id: checks.optional(name),
+      group: checks.optional(checks.text),
       delayMs: checks.optional(checks.storedTime(0)),
       priority: checks.optional(checks.integer(-1_000_000, 1_000_000)),
     },

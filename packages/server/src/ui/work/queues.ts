@@ -6,7 +6,7 @@ import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recip
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import { windowOf } from '@quorate/api/recipes/queue/windows';
-import type { Job, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
+import type { Job, JsonText, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
 import type { CallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
 import { boundedStore, unlessBad } from './bounded-store.js';
@@ -22,9 +22,9 @@ const SORTED_MAX = 2_000;
 const SAMPLE_JOBS = 500;
 /** Most windows of SORTED_MAX jobs that one call looks through for a page of waiting jobs. */
 const WINDOWS_MAX = 10;
-/** Bytes of values after which a page of jobs ends early. */
+/** Bytes of values and results after which a page of jobs ends early. */
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** Number of characters of a value that a list has. */
+/** Number of characters of a value or a result that a list has. */
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
 /** Most bytes of one read. The largest job fits beside a failed one of the same id. */
@@ -78,7 +78,14 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: CallConte
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
-    workers: workers.map(({ process, startedAt, parallel, attempts }) => ({ process, startedAt, parallel, attempts })),
+    workers: workers.map(({ process, startedAt, parallel, attempts, rateLimit, keepDoneMs }) => ({
+      process,
+      startedAt,
+      parallel,
+      attempts,
+      rateLimit,
+      keepDoneMs,
+    })),
   };
 }
 
@@ -91,8 +98,16 @@ function shownJobIn(bytes: Uint8Array): StoredJob {
 async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSignal): Promise<Job | undefined> {
   const found = await storedJobOf<string>(store, keys, id, { signal }, shownJobIn);
   if (found === undefined) return undefined;
-  const { value: json, ...job } = found;
-  return { ...job, json, bytes: Buffer.byteLength(json) } as Job;
+  const { value, result, ...job } = found;
+  return { ...job, ...measured(value), result: typeof result === 'string' ? measured(result) : undefined };
+}
+
+function measured(json: string): JsonText {
+  return { json, bytes: Buffer.byteLength(json) };
+}
+
+function previewOf({ json, bytes }: JsonText): JsonText {
+  return { json: clipped(json, PREVIEW_CHARS), bytes };
 }
 
 interface Candidates {
@@ -106,7 +121,7 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
   const { queue, state, after = '' } = request;
   const keys = new QueueKeys(queue);
   const counts = await store.queue(queue).counts({ signal });
-  const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : counts[state];
+  const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : (counts[state] ?? 0);
   let last = after.startsWith('>') ? after.slice(1) : undefined;
   if (keyCount <= SORTED_MAX && last === undefined) {
     const from = Math.max(0, Math.trunc(Number(after.slice(POSITION.length))) || 0);
@@ -147,8 +162,8 @@ export async function listJobs(request: RequestOf<'jobs'>, context: CallContext)
     const some = ids.slice(read, Math.min(read + together, PAGE_ROWS));
     for (const job of await Promise.all(some.map(jobOrBad))) {
       if (job?.state !== request.state) continue;
-      bytes += job.bytes;
-      rows.push({ ...job, json: clipped(job.json, PREVIEW_CHARS) });
+      bytes += job.bytes + (job.result?.bytes ?? 0);
+      rows.push({ ...job, ...previewOf(job), result: job.result && previewOf(job.result) });
     }
     read += some.length;
     await nextTurn();
@@ -168,8 +183,9 @@ export async function showJob({ queue, id }: RequestOf<'job'>, context: CallCont
 type NewJob = Omit<RequestOf<'job/add'>, 'json'> & { readonly json: unknown };
 
 export async function addJob(request: NewJob, { store, signal }: CallContext): Promise<ResponseOf<'job/add'>> {
-  const { queue, json, id, delayMs = 0, priority = 0 } = request;
-  const job = await store.queue(queue).add(json, { ...(id !== undefined && { id }), delayMs, priority, signal });
+  const { queue, json, id, group, delayMs = 0, priority = 0 } = request;
+  const names = { ...(id !== undefined && { id }), ...(group !== undefined && { group }) };
+  const job = await store.queue(queue).add(json, { ...names, delayMs, priority, signal });
   if (!job.added) throw conflict('a job with this id exists, or was done a short while ago');
   return { id: job.id };
 }

@@ -123,9 +123,22 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
   for (const month of ['07', '08', '09'])
     await web.queue(`${ROOT}exports`).add({ report: 'vat', month }, { id: `vat-${month}` });
   const webhooks = web.queue(`${ROOT}webhooks`);
+  const announce = (...orders: readonly number[]): Promise<unknown> =>
+    webhooks.addMany(
+      orders.map((order) => ({
+        value: { event: 'order.paid', order },
+        group: order % 2 === 0 ? 'warehouse' : 'accounting',
+      })),
+    );
+  const limited = workers[0].queue(`${ROOT}webhooks`, {
+    rateLimit: { count: 10, perMs: 1_000 },
+    keepDoneMs: 24 * HOUR_MS,
+  });
+  run(limited.work(() => ({ status: 200 }), { ttlMs, signal }));
+  await announce(10_478, 10_479);
+  await until(async () => (await webhooks.counts()).done === 2);
   await webhooks.pause();
-  for (const order of [10_480, 10_481, 10_482, 10_483]) await webhooks.add({ event: 'order.paid', order });
-  run(workers[0].queue(`${ROOT}webhooks`).work(() => {}, { ttlMs, signal }));
+  await announce(10_480, 10_481, 10_482, 10_483);
 
   await until(async () => {
     const [mail, image, hook] = await Promise.all([emails.counts(), images.counts(), webhooks.counts()]);

@@ -77,7 +77,7 @@ export function AddJob(props: {
   readonly onAdded: () => Promise<unknown>;
   readonly onClose: () => void;
 }): VNode {
-  const [fields, setFields] = useState({ json: '{}', id: '', delay: '', priority: '' });
+  const [fields, setFields] = useState({ json: '{}', id: '', group: '', delay: '', priority: '' });
   const bound = (name: keyof typeof fields): { value: string; onInput: (event: Event) => void } => ({
     value: fields[name],
     onInput: (event) => setFields({ ...fields, [name]: (event.currentTarget as HTMLInputElement).value }),
@@ -89,6 +89,7 @@ export function AddJob(props: {
       queue: props.queue,
       json: fields.json,
       id: fields.id || undefined,
+      group: fields.group || undefined,
       delayMs,
       priority,
     });
@@ -109,6 +110,9 @@ export function AddJob(props: {
       </Field>
       <Field label="Id" hint="The queue takes a job with the same id only once.">
         <input class="mono" placeholder="Random" spellcheck={false} {...bound('id')} />
+      </Field>
+      <Field label="Group" hint="The jobs of one group run one at a time, in order.">
+        <input class="mono" placeholder="None" spellcheck={false} {...bound('group')} />
       </Field>
       <div class="work-pair">
         <Field label="Delay in seconds">

@@ -1,4 +1,4 @@
-/** One job: its value, its last error and its attempts. */
+/** One job: its value, its result, its last error and its attempts. */
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { call } from '../../common/calls.js';
@@ -20,7 +20,7 @@ import {
   Time,
   toast,
 } from '../../kit/index.js';
-import type { Job, JobChange, Worker } from '../../protocol/work.js';
+import type { Job, JobChange, JsonText, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, LIVE } from './parts.js';
 import { TONES, WORDS } from './queue-state.js';
 
@@ -41,14 +41,14 @@ function indented(json: string): string {
   }
 }
 
-function Value({ job: { json, bytes } }: { readonly job: Job }): VNode {
+function Json({ title, json, bytes }: JsonText & { readonly title: string }): VNode {
   const text = useMemo(() => (json.length > DRAWN_MAX ? json : indented(json)), [json]);
   const isCut = text.length > DRAWN_MAX;
   return (
     <Section
-      title="Value"
+      title={title}
       summary={isCut ? `the beginning of ${formatSize(bytes)}` : formatSize(bytes)}
-      actions={isCut && <CopyButton text={json} label="Copy the whole value" />}
+      actions={isCut && <CopyButton text={json} label={`Copy the whole ${title.toLowerCase()}`} />}
     >
       <Code text={isCut ? `${text.slice(0, DRAWN_MAX)}…` : text} />
     </Section>
@@ -57,7 +57,7 @@ function Value({ job: { json, bytes } }: { readonly job: Job }): VNode {
 
 /** A job without a limit of its own has the limit of the worker that takes it. */
 function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker[]): Record<string, string> {
-  if (state === 'failed') return { 'Failed attempts': formatNumber(failures) };
+  if (state === 'failed' || state === 'done') return { 'Failed attempts': formatNumber(failures) };
   const limits = new Set(workers.map((worker) => worker.attempts));
   const limit = attempts ?? (limits.size === 1 ? workers[0]?.attempts : undefined);
   const attempt = `${formatNumber(failures + 1)}${limit === undefined ? '' : ` of ${formatNumber(limit)}`}`;
@@ -76,20 +76,23 @@ function Details(props: {
         facts={{
           State: <Status tone={TONES[job.state]}>{WORDS[job.state]}</Status>,
           ...attemptsOf(job, workers),
+          Group: job.group !== undefined && <KeyText value={job.group} wrap />,
           Priority: job.priority !== 0 && formatNumber(job.priority),
           Added: job.addedAt !== undefined && <Time at={job.addedAt} />,
           'Last failure': job.failedAt !== undefined && <Time at={job.failedAt} />,
+          Finished: job.doneAt !== undefined && <Time at={job.doneAt} />,
           Due: job.dueAt !== undefined && <Time at={job.dueAt} />,
           Worker: job.process !== undefined && <KeyText value={job.process} />,
           Lease: countdown,
         }}
       />
       {job.error !== undefined && (
-        <Section title="Last error">
+        <Section title={job.state === 'done' ? 'The result was not kept' : 'Last error'}>
           <ErrorText text={job.error} />
         </Section>
       )}
-      <Value job={job} />
+      {job.result && <Json title="Result" {...job.result} />}
+      <Json title="Value" json={job.json} bytes={job.bytes} />
     </>
   );
 }
@@ -116,7 +119,8 @@ export function JobPanel(props: {
     const effect = state === 'running' ? 'Its worker is told to stop.' : 'No worker will run it.';
     const body = (
       <p>
-        The job <KeyText value={id} wrap /> is deleted with its value. {effect}
+        The job <KeyText value={id} wrap /> is deleted with its value
+        {state === 'done' ? ' and its result.' : `. ${effect}`}
       </p>
     );
     if (!(await confirm({ title: 'Remove this job?', body, action: 'Remove the job', danger: true }))) return;

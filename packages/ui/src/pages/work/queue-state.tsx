@@ -3,21 +3,23 @@ import type { VNode } from 'preact';
 import { now } from '../../common/clock.js';
 import { formatAge } from '../../common/format.js';
 import { Pill, Status, type Tone } from '../../kit/index.js';
-import type { JobState, QueueRow } from '../../protocol/work.js';
+import type { JobState, OpenState, QueueRow } from '../../protocol/work.js';
 
-/** The states of jobs, in the order of the tabs. */
-export const STATES: readonly JobState[] = ['failed', 'waiting', 'running', 'delayed'];
+/** The states that count towards a queue's length, in the order of the tabs. */
+export const STATES: readonly OpenState[] = ['failed', 'waiting', 'running', 'delayed'];
 export const WORDS: Readonly<Record<JobState, string>> = {
   failed: 'Failed',
   waiting: 'Waiting',
   running: 'Running',
   delayed: 'Delayed',
+  done: 'Done',
 };
 export const TONES: Readonly<Record<JobState, Tone>> = {
   failed: 'bad',
   waiting: 'neutral',
   running: 'accent',
   delayed: 'neutral',
+  done: 'ok',
 };
 
 /** Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker. */

@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { call, type ResponseOf } from '../../common/calls.js';
-import { formatCount, formatNumber } from '../../common/format.js';
+import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -29,6 +29,8 @@ import { JobPanel } from './job-panel.js';
 import { LIVE, pagerOf, program, timeWidth } from './parts.js';
 import { isDeserted, OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
 
+const TABS: readonly JobState[] = [...STATES, 'done'];
+
 function timeColumn<Row>(title: string, timeOf: (row: Row) => number | undefined): Column<Row> {
   const cell = (row: Row): VNode | undefined => {
     const at = timeOf(row);
@@ -40,6 +42,16 @@ function timeColumn<Row>(title: string, timeOf: (row: Row) => number | undefined
 const VALUE: Column<Job> = { title: 'Value', cell: ({ json }) => <span class="mono muted">{json}</span> };
 const ERROR: Column<Job> = { title: 'Error', cell: ({ error }) => <span title={error}>{error}</span> };
 const WORKER: Column<Job> = { title: 'Worker', cell: ({ process = '' }) => <KeyText value={process} /> };
+const RESULT: Column<Job> = {
+  title: 'Result',
+  cell: (job) => (job.result ? <span class="mono">{job.result.json}</span> : ERROR.cell(job)),
+};
+const GROUP: Column<Job> = {
+  title: 'Group',
+  width: 140,
+  needs: 'medium',
+  cell: ({ group }) => group && <KeyText value={group} />,
+};
 const PRIORITY: Column<Job> = {
   title: 'Priority',
   kind: 'number',
@@ -52,18 +64,39 @@ function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>
   // Short ids leave the room to the errors and values.
   const isShort = jobs.every(({ id }) => id.length <= 18);
   const id: Column<Job> = { title: 'Job', ...(isShort && { width: 164 }), cell: (job) => <KeyText value={job.id} /> };
+  const names = jobs.some((job) => job.group !== undefined) ? [id, GROUP] : [id];
   const added = timeColumn<Job>('Added', (job) => job.addedAt);
-  if (state === 'failed') return [id, ERROR, { ...VALUE, needs: 'wide' }, timeColumn('Failed', (job) => job.failedAt)];
-  if (state === 'running') return [id, { ...VALUE, needs: 'wide' }, WORKER, added];
-  if (state === 'delayed') return [id, VALUE, timeColumn('Due', (job) => job.dueAt)];
-  return [id, VALUE, ...(jobs.some((job) => job.priority !== 0) ? [PRIORITY] : []), added];
+  if (state === 'failed')
+    return [...names, ERROR, { ...VALUE, needs: 'wide' }, timeColumn('Failed', (job) => job.failedAt)];
+  if (state === 'done')
+    return [...names, RESULT, { ...VALUE, needs: 'wide' }, timeColumn('Finished', (job) => job.doneAt)];
+  if (state === 'running') return [...names, { ...VALUE, needs: 'wide' }, WORKER, added];
+  if (state === 'delayed') return [...names, VALUE, timeColumn('Due', (job) => job.dueAt)];
+  return [...names, VALUE, ...(jobs.some((job) => job.priority !== 0) ? [PRIORITY] : []), added];
 }
 
-function workerColumns(): readonly Column<Worker>[] {
+const RATE_LIMIT: Column<Worker> = {
+  title: 'Rate limit',
+  kind: 'number',
+  width: 132,
+  cell: ({ rateLimit }) =>
+    rateLimit ? `${formatNumber(rateLimit.count)} per ${formatSetting(rateLimit.perMs)}` : 'None',
+};
+const KEEPS_DONE: Column<Worker> = {
+  title: 'Keeps results',
+  kind: 'number',
+  width: 112,
+  needs: 'wide',
+  cell: ({ keepDoneMs }) => (keepDoneMs ? formatSetting(keepDoneMs) : 'No'),
+};
+
+function workerColumns(workers: readonly Worker[]): readonly Column<Worker>[] {
   return [
     { title: 'Process', cell: ({ process }) => <KeyText value={process} /> },
     { title: 'Jobs at a time', kind: 'number', width: 120, cell: ({ parallel }) => formatNumber(parallel) },
     { title: 'Attempts', kind: 'number', width: 96, needs: 'medium', cell: ({ attempts }) => formatNumber(attempts) },
+    ...(workers.some((worker) => worker.rateLimit) ? [RATE_LIMIT] : []),
+    ...(workers.some((worker) => worker.keepDoneMs) ? [KEEPS_DONE] : []),
     timeColumn('Started', (worker) => worker.startedAt),
   ];
 }
@@ -112,13 +145,15 @@ function samplesOf(name: string, state: JobState): Record<string, string> {
 }
 
 function StateTabs({ counts, state }: { readonly counts: QueueRow; readonly state: JobState }): VNode {
+  // Most queues keep no finished job, and "Done 0" would suggest that none has finished.
+  const tabs = counts.done || state === 'done' ? TABS : STATES;
   return (
     <Tabs
       label="State of the jobs"
-      options={STATES.map((value) => ({
+      options={tabs.map((value) => ({
         value,
         label: WORDS[value],
-        count: counts[value],
+        count: counts[value] ?? 0,
         tone: value === 'failed' && counts.failed > 0 ? 'bad' : undefined,
       }))}
       value={state}
@@ -135,7 +170,7 @@ function Workers({ workers, count }: { readonly workers: readonly Worker[]; read
     >
       <Table
         label="Workers"
-        columns={workerColumns()}
+        columns={workerColumns(workers)}
         rows={workers}
         rowKey={(worker) => String(workers.indexOf(worker))}
       />
@@ -148,8 +183,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const [isAdding, setAdding] = useState(false);
   const details = useCall('queue', { name }, LIVE);
   const queue = details.data?.queue;
-  const state =
-    STATES.find((one) => one === params.state) ?? (queue && (STATES.find((one) => queue[one] > 0) ?? 'waiting'));
+  const state = TABS.find((one) => one === params.state) ?? (queue && (TABS.find((one) => queue[one]) ?? 'waiting'));
   // The address keeps the first tab, which would otherwise change with the counts.
   useEffect(() => {
     if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
@@ -228,7 +262,7 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: Respon
       onOpen={({ id }) => setParams({ job: id })}
       empty={
         isWhole ? (
-          <AllDone title={`No ${state} jobs`} />
+          <AllDone title={state === 'done' ? 'No finished jobs are kept' : `No ${state} jobs`} />
         ) : (
           <NothingFound title={`No ${state} jobs in this part of the queue`} actions={further} />
         )

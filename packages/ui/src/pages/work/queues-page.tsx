@@ -4,7 +4,7 @@ import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { go, route } from '../../common/route.js';
 import { type Column, Flash, KeyText, Loaded, Meter, NothingYet, Page, Table } from '../../kit/index.js';
-import type { JobState, QueueRow } from '../../protocol/work.js';
+import type { OpenState, QueueRow } from '../../protocol/work.js';
 import { emptyOf, Filter, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
 import { isDeserted, OldestAge, QueueState, STATES, TONES, WORDS } from './queue-state.js';
 import { QueueView } from './queue-view.js';
@@ -32,7 +32,7 @@ function Bar({ queue, max }: { readonly queue: QueueRow; readonly max: number })
   );
 }
 
-function countColumn(state: JobState): Column<QueueRow> {
+function countColumn(state: OpenState): Column<QueueRow> {
   return {
     title: WORDS[state],
     kind: 'number',
