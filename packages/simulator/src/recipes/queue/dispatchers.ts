@@ -24,19 +24,24 @@ export class Dispatchers {
   readonly #setting: Setting;
   readonly #hosts: readonly Host[];
   readonly #delayMsMax: number;
+  /** Fraction of the workers that have a dispatcher of their own. */
+  readonly #ownChance: number;
 
   constructor(setting: Setting) {
     this.#setting = setting;
     this.#delayMsMax = setting.pick([1, 10, 100]);
-    this.#hosts = Array.from({ length: setting.pick([1, 2, 3]) }, () => ({
+    // Many runs have a single dispatcher, because a second one would offer the jobs that the first has overlooked.
+    this.#ownChance = setting.pick([0, 0, 0.15]);
+    this.#hosts = Array.from({ length: setting.pick([1, 1, 2, 3]) }, () => ({
       store: setting.spawn(),
       streams: new Set(),
     }));
     this.#disturb(setting.spawn()).catch(setting.fail);
   }
 
-  /** Makes the workers of a process use these dispatchers. */
+  /** Makes the workers of a process use these dispatchers, or by chance leaves them their own. */
   serve(client: Store): void {
+    if (this.#setting.random() < this.#ownChance) return;
     const dispatch = (worker: Applicant, signal: AbortSignal): Promise<void> => this.#stream(client, worker, signal);
     Object.assign(Store.backendOf(client), { dispatch });
   }

@@ -13,8 +13,6 @@ const WORKERS = 16;
 const PRODUCERS = 2;
 const JOBS_MAX = 30;
 const TTL_MS = 3_000;
-/** Fraction of the workers that have a dispatcher of their own. */
-const OWN_DISPATCHER_CHANCE = 0.12;
 /** Mean milliseconds between two deploys. */
 const DEPLOY_MS = 700;
 /** Milliseconds without faults in which some job must end. A dispatcher's periodic scan of the groups comes later, and so hides nothing. */
@@ -71,10 +69,10 @@ class Fleet implements Crew {
   /** Works until the process is deployed, or all jobs have ended. */
   async program(store: Store): Promise<void> {
     if (this.#isDone) return;
-    const { random, pick, sleep, fail } = this.#setting;
+    const { pick, sleep, fail } = this.#setting;
     const troubles = new Troubles(this.#setting, store);
     this.#troubles.set(store.processName, troubles);
-    if (random() >= OWN_DISPATCHER_CHANCE) this.#dispatchers.serve(store);
+    this.#dispatchers.serve(store);
     const options = { parallel: pick([1, 1, 2, 4]), ttlMs: TTL_MS, graceMs: pick([0, 0, 500, 60_000]) };
     const handler: JobHandler<Task> = (job, context) => this.#handle(store, job, context);
     store.queue(KEYS.name, this.#options).work(handler, options).catch(fail);
