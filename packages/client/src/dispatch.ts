@@ -7,13 +7,13 @@ import { ClientError, isPassing } from './common/errors.js';
 import { leave } from './transport/grpc-call.js';
 
 export async function dispatchOver(calls: Calls, worker: Applicant, signal: AbortSignal): Promise<void> {
-  const { queue, lease, permits } = worker;
+  const { queue, lease, permits, periodMs } = worker;
   const call = { signal, metadata: { hasleader: 'true' }, onSilence: leave };
   try {
     // The stream has no deadline, because a worker waits until an endpoint can be reached.
     const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
     const ask: Ask = (request) => void stream.send(request);
-    ask({ queue, lease, permits });
+    ask({ queue, lease, permits, periodMs });
     for await (const response of stream) worker.receive(response, ask);
   } catch (error) {
     if (signal.aborted) return;

@@ -78,7 +78,7 @@ export const BUCKET_KEY = 'bucket';
 
 const DAY_MS = 86_400_000;
 /** The units in which people choose a period, and the most of each that they choose. */
-const UNITS_MS = [1, 10, 100, 1_000, 60_000, 3_600_000];
+const UNITS_MS = [1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000];
 const UNITS_MAX = 120;
 
 function isRound(periodMs: number): boolean {

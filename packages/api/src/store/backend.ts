@@ -185,7 +185,7 @@ export interface FastPaths {
 export type Ask = (request: MessageInit<DispatchRequest>) => void;
 
 /** A queue's worker, as its dispatcher sees it. @internal */
-export interface Applicant extends Pick<DispatchRequest, 'queue' | 'lease' | 'permits'> {
+export interface Applicant extends Pick<DispatchRequest, 'queue' | 'lease' | 'permits' | 'periodMs'> {
   receive(response: DispatchResponse, ask: Ask): void;
 }
 

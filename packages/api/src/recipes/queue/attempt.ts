@@ -102,10 +102,10 @@ export class Attempt<Type> {
     const done = ({ effects, result }: Returned): Promise<boolean> => {
       const { claim } = this;
       const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
-      if (effects.isEmpty) return finish({ claim, job, record: kept }).then(() => true);
+      if (effects.isEmpty) return finish({ claim, job, kept }).then(() => true);
       // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
       return claims
-        .finishWith({ claim, job, record: kept }, effects)
+        .finishWith({ claim, job, kept }, effects)
         .catch((error: unknown) => record(finalIfInvalid(error, effects)));
     };
     const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));

@@ -1,6 +1,6 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
 import { shown, textOf } from '../../arguments/values.js';
-import { StoreError } from '../../common/errors.js';
+import { isTooLarge, StoreError } from '../../common/errors.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
@@ -10,7 +10,7 @@ import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
 import { isPassing, isPassingSomeDay, persist, warn } from '../retry.js';
 import { newToken } from './adding.js';
-import type { Effects } from './completion.js';
+import { Effects } from './completion.js';
 import {
   type Company,
   CRASHED,
@@ -48,7 +48,7 @@ export interface Done {
   readonly claim: Claim;
   readonly job: StoredJob;
   /** The record to keep, if the queue keeps any (results.ts). */
-  readonly record: Uint8Array | undefined;
+  readonly kept: Uint8Array | undefined;
 }
 
 /** A job that is done, and the job that its slot runs next. */
@@ -59,7 +59,7 @@ export interface Step extends Done {
 /** Where a job goes after a failed attempt. */
 export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
-/** Shortest time in milliseconds between two warnings of a worker that the store is full. */
+/** Shortest time in milliseconds between two warnings of a worker about a lack of room. */
 const WARNING_MS = 60_000;
 
 export class Claims {
@@ -107,7 +107,7 @@ export class Claims {
 
   /** Claims a job. Returns undefined if the job has changed since it was chosen, or if the signal is aborted. */
   async take(choice: Choice, signal: AbortSignal): Promise<Claim | undefined> {
-    const taken = await this.persist(signal, () => this.#claiming([], [this.#taking(choice)]));
+    const taken = await this.persist(signal, () => this.#claiming(commit(this.#store, [], [this.#taking(choice)])));
     return taken && claimIn(choice, taken.revision, taken.results[0]);
   }
 
@@ -120,7 +120,8 @@ export class Claims {
     const write = (lease: bigint): Promise<TxnResult> => {
       const operations = steps.map(({ next }) => this.#taking(next));
       for (const step of steps) operations.push(...this.#finishing(step, lease));
-      return this.#claiming(compare, operations);
+      const isGrowing = steps.some(({ kept }) => kept !== undefined);
+      return this.#claiming(this.#write(compare, operations, isGrowing));
     };
     const { succeeded, revision, results } = await this.#remembering(steps, write);
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
@@ -129,8 +130,10 @@ export class Claims {
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
   async finish(done: Done): Promise<void> {
     const { claim } = done;
+    // The write below has its operations in both branches, and would so carry a kept job twice.
+    if (done.kept !== undefined && (await this.finishWith(done, new Effects()))) return;
     const write = (lease: bigint): Promise<TxnResult> => {
-      const finishing = this.#finishing(done, lease);
+      const finishing = this.#finishing({ ...done, kept: undefined }, lease);
       return commit(this.#store, [this.#isMine(claim)], finishing, [op.txn(this.#isUntouched(claim), finishing)]);
     };
     await this.#recording(claim, () => this.#remembering([done], write));
@@ -142,12 +145,18 @@ export class Claims {
    */
   async finishWith(done: Done, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
     const { claim } = done;
-    const write = (lease: bigint): Promise<TxnResult> => {
+    const keeping = (kept: Done['kept'], lease: bigint): Promise<TxnResult> => {
       const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
-      const success = [op.txn(conditions, [...operations, ...this.#finishing(done, lease)])];
-      if (!mayNeedSpace) return commit(this.#store, compare, success);
-      return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
+      const success = [op.txn(conditions, [...operations, ...this.#finishing({ ...done, kept }, lease)])];
+      return this.#write(compare, success, mayNeedSpace || kept !== undefined);
     };
+    const write = (lease: bigint): Promise<TxnResult> =>
+      keeping(done.kept, lease).catch((error: unknown) => {
+        const lacksRoom = error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
+        if (done.kept === undefined || !lacksRoom) throw error;
+        this.#warn('does not keep a finished job', error);
+        return keeping(undefined, lease);
+      });
     const mayPass = mayNeedSpace ? isPassing : isPassingSomeDay;
     const written = await this.#recording(claim, () => this.#remembering([done], write), mayPass);
     const [inner] = written?.results ?? [];
@@ -192,6 +201,8 @@ export class Claims {
     };
     const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
     const ending = [...this.#releasing(claim), ...delayOrLeave];
+    // An earlier job with this id may be kept as done, and would show again once this one has expired.
+    if (!isRetried && this.#queue.keepDoneMs !== undefined) ending.push(op.delete(keys.of(RESULTS, id)));
     try {
       return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {
@@ -224,11 +235,7 @@ export class Claims {
   ): Promise<Result | undefined> {
     return persist(this.#store, signal, write, (error) => {
       if (!mayPass(error)) return false;
-      const nowMs = this.#store.clock.nowMs();
-      if (error instanceof StoreError && error.kind === 'no-space' && nowMs >= this.#nextWarningMs) {
-        this.#nextWarningMs = nowMs + WARNING_MS;
-        warn(`a worker of ${this.#keys.name} waits for space in the store`, error.message);
-      }
+      if (error instanceof StoreError && error.kind === 'no-space') this.#warn('waits for space in the store', error);
       return true;
     });
   }
@@ -238,8 +245,21 @@ export class Claims {
     return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.memory.use(() => ({}), write);
   }
 
-  #claiming(compare: readonly Condition[], operations: readonly Operation[]): Promise<TxnResult> {
-    return commit(this.#store, compare, operations).catch((error: unknown) => {
+  /** A write that leaves more data behind gets no reserve, which the workers of all queues need to work a full store off. */
+  #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
+    if (!isGrowing) return commit(this.#store, compare, success);
+    return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
+  }
+
+  #warn(what: string, error: StoreError): void {
+    const nowMs = this.#store.clock.nowMs();
+    if (nowMs < this.#nextWarningMs) return;
+    this.#nextWarningMs = nowMs + WARNING_MS;
+    warn(`a worker of ${this.#keys.name} ${what}`, error.message);
+  }
+
+  #claiming(write: Promise<TxnResult>): Promise<TxnResult> {
+    return write.catch((error: unknown) => {
       this.#mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
       throw error;
     });
@@ -265,19 +285,21 @@ export class Claims {
     ];
     const { rateLimit } = this.#queue;
     if (rateLimit !== undefined) {
-      conditions.push(when.absent(`${keys.permits}${permit}`));
-      operations.push(op.put(`${keys.permits}${permit}`, '', { ttlMs: Math.ceil(rateLimit.perMs) }));
+      const ttlMs = Math.ceil(rateLimit.perMs);
+      const permitKey = `${keys.permits}${ttlMs}/${permit}`;
+      conditions.push(when.absent(permitKey));
+      operations.push(op.put(permitKey, '', { ttlMs }));
     }
     return op.txn(conditions, operations);
   }
 
-  #finishing({ claim, job, record }: Done, lease: bigint): readonly Operation[] {
+  #finishing({ claim, job, kept }: Done, lease: bigint): readonly Operation[] {
     const { keys, keepDoneMs: ttlMs } = this.#queue;
     const { id } = claim;
     return [
       op.delete(keys.of('jobs', id)),
       ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
-      ...(record === undefined || ttlMs === undefined ? [] : [op.put(keys.of(RESULTS, id), record, { ttlMs })]),
+      ...(kept === undefined || ttlMs === undefined ? [] : [op.put(keys.of(RESULTS, id), kept, { ttlMs })]),
       ...this.#releasing(claim),
       ...leaving(keys, id, job),
     ];

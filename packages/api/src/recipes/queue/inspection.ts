@@ -1,16 +1,12 @@
 /** The reads that show a queue to people: counts, jobs and workers. */
 import type { CallOptions } from '../../arguments/call-options.js';
-import { shown, textOf } from '../../arguments/values.js';
-import { STORE_CLOSED, StoreError } from '../../common/errors.js';
+import { textOf } from '../../arguments/values.js';
 import { octets } from '../../common/octets.js';
 import { clipped, type Fields, fieldsOf, recordIn } from '../../common/records.js';
-import { cancelled, linked } from '../../common/signals.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
-import { deadlineOf } from '../deadline.js';
 import { firstOf } from '../results.js';
-import { isGap, isPassing, persist } from '../retry.js';
 import { Backlog } from './dispatch/backlog.js';
 import { byRank } from './dispatch/ready-jobs.js';
 import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, RESULTS, type StoredJob, textOfJob } from './keys.js';
@@ -146,37 +142,6 @@ export async function jobOf<Type>(
 
 function resultOf({ result }: StoredJob): unknown {
   return result === undefined ? undefined : jobIn(octets(textOfJob(result, { failures: 0 })))?.value;
-}
-
-/** Waits until no job with this id is in the queue, and returns what is kept of it. */
-export async function endOf<Type>(
-  store: BasicStore,
-  keys: QueueKeys,
-  id: string,
-  { signal, deadlineMs }: CallOptions,
-): Promise<QueuedJob<Type> | undefined> {
-  const ends = linked(signal, store.closing);
-  const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
-  const [key, call] = [keys.of('jobs', id), { signal: ends.signal }];
-  const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
-    for (;;) {
-      const { count, revision } = await store.kv.range({ key, countOnly: true, ...call });
-      if (count > 0)
-        for await (const _ of store.watch({ key, noPut: true, startRevision: revision + 1, ...call })) break;
-      const job = await jobOf<Type>(store, keys, id, call);
-      // A failed job may have been retried meanwhile.
-      if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
-    }
-  };
-  try {
-    const ended = await persist(store, ends.signal, wait, (error) => isPassing(error) || isGap(error));
-    if (ended !== undefined) return ended.job;
-    if (!deadline.isMissed()) throw signal?.aborted ? cancelled(signal) : STORE_CLOSED;
-    throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
-  } finally {
-    deadline.clear();
-    ends.end();
-  }
 }
 
 export function errorOf({ error, failures }: StoredJob): string | undefined {

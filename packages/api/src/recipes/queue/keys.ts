@@ -19,7 +19,7 @@
  *     <queue>/.queue/behind/<id>              the job waits for its turn in its group (dispatch/groups.ts)
  *     <queue>/.queue/groups/<group>/<id>      that job's place in the group's line; the value orders the places of one transaction
  *     <queue>/.queue/groups/<group>/          the `turn` key: the id of the group's one job that may run
- *     <queue>/.queue/permits/<number>         a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
+ *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
  * The first three are a job's *marks*. A dispatcher watches keys without their values, so a mark says everything in its name and version.

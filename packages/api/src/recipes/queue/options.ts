@@ -124,7 +124,7 @@ export interface WorkOptions<Type = unknown> {
    * timeout.
    */
   readonly deadlineMs?: number;
-  /** Abort this signal to stop the worker. If a handler throws after its own signal is aborted, the attempt does not count. */
+  /** Abort this signal to stop the worker. If a handler throws because its own signal is aborted, the attempt does not count. */
   readonly signal?: AbortSignal;
   /** Time in milliseconds from the worker's stop until the signals of its running jobs are aborted. May be Infinity. Default: 0. */
   readonly graceMs?: number;

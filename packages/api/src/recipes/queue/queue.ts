@@ -27,7 +27,6 @@ import { addInBatches } from './batches.js';
 import { delaying, leaving, memoryOf } from './claims.js';
 import {
   countsOf,
-  endOf,
   errorOf,
   JOB_STATES,
   type JobState,
@@ -54,6 +53,7 @@ import {
 import type { QueueWorker } from './presence.js';
 import { freeingId, Receipts } from './receipts.js';
 import { queueBelow, register, unregistering } from './registry.js';
+import { endOf } from './results.js';
 import { work } from './worker.js';
 
 /** A job that failed on every attempt. */

@@ -1,8 +1,15 @@
-/** The records of finished jobs, for queues with `keepDoneMs`. */
-import { messageOf } from '../../common/errors.js';
+/** The records of finished jobs, for queues with `keepDoneMs`, and the wait for them. */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { shown } from '../../arguments/values.js';
+import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
-import { type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
+import { cancelled, linked } from '../../common/signals.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { deadlineOf } from '../deadline.js';
+import { isGap, isPassing, persist } from '../retry.js';
+import { jobOf, type QueuedJob } from './inspection.js';
+import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
 /** Most bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
 const BYTES_MAX = 1024 * 1024;
@@ -25,5 +32,36 @@ export function recordOf(stored: Uint8Array, result: unknown, doneAt: number): U
     return fitting({ error: `the result is too large to be kept; allowed: ${BYTES_MAX} bytes` });
   } catch (error) {
     return fitting({ error: messageOf(error) });
+  }
+}
+
+/** Waits until no job with this id is in the queue, and returns what is kept of it. */
+export async function endOf<Type>(
+  store: BasicStore,
+  keys: QueueKeys,
+  id: string,
+  { signal, deadlineMs }: CallOptions,
+): Promise<QueuedJob<Type> | undefined> {
+  const ends = linked(signal, store.closing);
+  const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
+  const [key, call] = [keys.of('jobs', id), { signal: ends.signal }];
+  const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
+    for (;;) {
+      const { count, revision } = await store.kv.range({ key, countOnly: true, ...call });
+      if (count > 0)
+        for await (const _ of store.watch({ key, noPut: true, startRevision: revision + 1, ...call })) break;
+      const job = await jobOf<Type>(store, keys, id, call);
+      // A failed job may have been retried meanwhile.
+      if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
+    }
+  };
+  try {
+    const ended = await persist(store, ends.signal, wait, (error) => isPassing(error) || isGap(error));
+    if (ended !== undefined) return ended.job;
+    if (!deadline.isMissed()) throw signal?.aborted ? cancelled(signal) : STORE_CLOSED;
+    throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
+  } finally {
+    deadline.clear();
+    ends.end();
   }
 }

@@ -28,7 +28,7 @@ export class Steps {
   /** Never rejects: after any error, the separate writes find out which job is affected, and how. */
   take(step: Step): Promise<Taken> {
     const batch = (this.#batch ??= this.#open());
-    batch.bytes += step.claim.stored.length + (step.record?.length ?? 0);
+    batch.bytes += step.claim.stored.length + (step.kept?.length ?? 0);
     if (batch.steps.push(step) >= this.#stepsMax || batch.bytes >= BYTES_MAX) this.#batch = undefined;
     return new Promise((resolve) => void batch.resolvers.push(resolve));
   }

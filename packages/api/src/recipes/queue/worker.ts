@@ -103,7 +103,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
     });
     const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
       reached();
-      const application = { queue: queue.keys.name, lease, permits: queue.rateLimit?.count ?? 0 };
+      const { count = 0, perMs = 0 } = queue.rateLimit ?? {};
+      const application = { queue: queue.keys.name, lease, permits: count, periodMs: Math.ceil(perMs) };
       this.#offers.follow(application, held).catch(this.fail);
     };
     await this.#presence.keep(signal, onLease).catch(this.fail);

@@ -23,7 +23,7 @@ test('a job that is offered to a frozen worker soon goes to another, with its on
   const store = testStore();
   const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as string[]];
   for (const [name, client] of Object.entries({ frozen, sound })) {
-    void client.queue('q', { attempts: 1 }).work(({ attempt }) => runs.push(`${name} ${attempt}`));
+    void client.queue('q', { attempts: 1 }).work(({ attempt }) => runs.push(`${name} ${attempt}`), { parallel: 8 });
     await store.clock.advance(10);
   }
   frozen.pause();
@@ -31,9 +31,12 @@ test('a job that is offered to a frozen worker soon goes to another, with its on
   await store.clock.advance(400);
   assert.equal(runs.length, 0);
   await store.clock.advance(400);
+  await store.queue('q').add(2);
+  await store.clock.advance(10);
+  assert.equal(runs.length, 2, 'the next job does not wait');
   frozen.resume();
   await store.clock.advance(1_000);
-  assert.deepEqual(runs, ['sound 1']);
+  assert.deepEqual(runs, ['sound 1', 'sound 1']);
 });
 
 test('a worker gives its spare back when a job takes long, so that an urgent job is next', async () => {

@@ -98,3 +98,14 @@ test('wrong groups, limits and pauses are refused with what is allowed', async (
   assert.throws(() => store.queue('q', { rateLimit: { count: 5 } as never }), /rateLimit.perMs/);
   assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /neither/);
 });
+
+test('a limit with a shorter period applies at once, although the old one is used up', async () => {
+  await using store = testStore();
+  await store.queue('q').addMany([1, 2, 3].map((value) => ({ value })));
+  const periods: number[] = [];
+  for (const perMs of [86_400_000, 1_000]) {
+    void store.queue('q', { rateLimit: { count: 2, perMs } }).work(() => periods.push(perMs));
+    await store.clock.advance(100);
+  }
+  assert.deepEqual(periods, [86_400_000, 86_400_000, 1_000]);
+});

@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
+import { openMember } from '../../stores.js';
 
 test('finished() waits through retries for a result or a failure, and a result expires', async () => {
   await using store = testStore();
@@ -54,4 +55,33 @@ test('finished() ends at its deadline, at its signal, with a removal, and with i
   await other.close();
   await queue.remove('a');
   assert.deepEqual(await Promise.all(waits), ['timeout', 'cancelled', 'stopped', undefined]);
+});
+
+test('results that do not fit into the store or into their request stop no job', async (t) => {
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  const opened = await openMember('plain', { quotaBytes: 4 * 2 ** 20 });
+  t.after(() => opened.close());
+  const [queue, large] = [opened.store.queue('q', { keepDoneMs: 3_600_000 }), 'x'.repeat(900_000)];
+  const jobs = await queue.addMany(Array.from({ length: 15 }, (_, value) => ({ value })));
+  void queue.work(({ value }, { completion }) => {
+    if (value === 0) completion.do(op.put('written', large));
+    return large;
+  });
+  assert.equal(await queue.finished(jobs[14]?.id ?? '', { deadlineMs: 60_000 }), undefined);
+  assert.deepEqual([await queue.failed(), (await queue.get(jobs[1]?.id ?? ''))?.state], [[], 'done']);
+  assert.match(String(warnings.calls[0]?.arguments[0]), /does not keep a finished job/);
+});
+
+test('a job that fails does not show the result of an earlier job with its id', async () => {
+  await using store = testStore();
+  const queue = store.queue('q', { keepDoneMs: 60_000, keepFailedMs: 1_000, rememberMs: 1_000, attempts: 1 });
+  void queue.work(({ value }) => assert.ok(value));
+  for (const [value, state] of [
+    [true, 'done'],
+    [false, undefined],
+  ]) {
+    await queue.add(value, { id: 'a' });
+    await store.clock.advance(3_000);
+    assert.equal((await queue.get('a'))?.state, state);
+  }
 });

@@ -38,7 +38,7 @@ export class QueueService {
       if (failure !== undefined) end(failure);
       return !ends.signal.aborted;
     };
-    let hear = ({ queue, lease, permits }: DispatchRequest): void => {
+    let hear = ({ queue, lease, permits, periodMs }: DispatchRequest): void => {
       if (queue === '' || queue.length > NAME_LENGTH_MAX || permits < 0)
         return end(invalidArgument(`name a queue of 1 to ${NAME_LENGTH_MAX} characters, and 0 or more permits`));
       // The dispatcher reads and deletes the queue's keys on the worker's behalf, so the worker must be allowed to do both.
@@ -51,7 +51,7 @@ export class QueueService {
         ask = given;
         if (passes(owner.lossOf?.(demand))) duplex.send(response);
       };
-      this.#dispatchers.serve({ queue, lease, permits, receive }, ends.signal).then(
+      this.#dispatchers.serve({ queue, lease, permits, periodMs, receive }, ends.signal).then(
         () => end(),
         (error: unknown) => end({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: String(error) }),
       );

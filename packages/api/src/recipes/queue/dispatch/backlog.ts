@@ -11,12 +11,12 @@ import type { WatchEvent } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
 import { type KeyName, type KeyState, type QueueKeys, stateOf } from '../keys.js';
 import { PAGES_MAX, Pages } from './pages.js';
-import { byTurn, NOT_READY, type Rank, type Ranked, ReadyJobs } from './ready-jobs.js';
+import { byPriorityAndAge, NOT_READY, type Rank, type Ranked, ReadyJobs } from './ready-jobs.js';
 
 /** Most jobs that are read at a time with their values. */
 const LOOKUPS_MAX = 16;
 /** The horizon before the first job. */
-const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, turn: 0 };
+const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
 
 /** The keys of one job. */
 export class Entry implements Ranked {
@@ -33,7 +33,7 @@ export class Entry implements Ranked {
   ranked: KeyState | undefined;
   alone: KeyState | undefined;
   shared: KeyState | undefined;
-  place: number = NOT_READY;
+  heapIndex: number = NOT_READY;
   /** The `modRevision` at which a worker has found that it cannot run this key. */
   skippedRevision = 0;
   isOffered = false;
@@ -45,7 +45,7 @@ export class Entry implements Ranked {
     this.isKnown = isKnown;
   }
 
-  get turn(): number {
+  get rankRevision(): number {
     return this.ranked?.modRevision ?? this.addedRevision;
   }
 
@@ -65,7 +65,7 @@ export interface Changes {
   readonly leftovers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
   readonly claims: (JobRevision & { readonly lease: bigint })[];
-  readonly permits: { readonly permit: number; readonly isTaken: boolean }[];
+  readonly permits: { readonly periodMs: number; readonly permit: number; readonly isTaken: boolean }[];
   readonly groups: { readonly line: string; readonly hasTurn: boolean }[];
 }
 
@@ -159,11 +159,12 @@ export class Backlog {
     const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
     const priorities = await pages.priorities(this.#horizon.priority);
     for (const priority of priorities) {
-      let from: number | undefined = this.#horizon.priority === priority ? this.#horizon.turn : 0;
+      let from: number | undefined = this.#horizon.priority === priority ? this.#horizon.rankRevision : 0;
       while (from !== undefined) {
         if (this.ready.size >= this.#pageJobs / 2) return;
         const { jobs, next } = await pages.page(priority, from, priorities);
-        this.#horizon = next === undefined ? { priority: priority - 1, turn: 0 } : { priority, turn: next };
+        this.#horizon =
+          next === undefined ? { priority: priority - 1, rankRevision: 0 } : { priority, rankRevision: next };
         await see(
           this.#changed(
             this.revision,
@@ -189,6 +190,11 @@ export class Backlog {
     this.review(entry);
   }
 
+  /** Lets a new worker try the skipped keys. It may be of a later release, or have other options. */
+  forgetSkips(): void {
+    for (const { id, skippedRevision } of this.#entries.values()) if (skippedRevision !== 0) this.skip(id, 0);
+  }
+
   /** Decides whether a job is ready, and whether its entry is kept. */
   review(entry: Entry): void {
     // A job that has been pruned and read again has a new entry.
@@ -212,12 +218,12 @@ export class Backlog {
     return this.#changed(revision, hasPauseChanged ? undefined : changed);
   }
 
-  /** Drops an entry that has no keys left, or whose turn is far away. */
+  /** Drops an entry that has no keys left, or that is far from the front. */
   prune(entry: Entry): void {
     if (entry.isOffered || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unknown.has(entry))
       return;
     if (entry.isKnown && (entry.addedRevision > 0 || entry.isHeldBack)) {
-      const isBeyond = this.#horizon !== undefined && byTurn(entry, this.#horizon) >= 0;
+      const isBeyond = this.#horizon !== undefined && byPriorityAndAge(entry, this.#horizon) >= 0;
       if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : isBeyond)) return;
       this.#isPartial = true;
     }
@@ -228,9 +234,9 @@ export class Backlog {
   /** Moves the horizon back, so that about one page of jobs is ready. */
   #shorten(): void {
     const ready = this.ready.sorted();
-    const { priority, turn } = ready[this.#pageJobs - 1] as Entry;
-    const horizon = { priority, turn: turn + 1 };
-    if (this.#horizon === undefined || byTurn(horizon, this.#horizon) < 0) this.#horizon = horizon;
+    const { priority, rankRevision } = ready[this.#pageJobs - 1] as Entry;
+    const horizon = { priority, rankRevision: rankRevision + 1 };
+    if (this.#horizon === undefined || byPriorityAndAge(horizon, this.#horizon) < 0) this.#horizon = horizon;
     this.#isPartial = true;
     for (const entry of ready) this.prune(entry);
     this.#readyMax = this.ready.size + this.#pageJobs;
@@ -290,8 +296,10 @@ export class Backlog {
     const { permits } = this.#keys;
     const line = this.#keys.lineIn(key);
     if (line !== undefined) this.#changes.groups.push({ line, hasTurn: exists && key === line });
-    else if (key.startsWith(permits))
-      this.#changes.permits.push({ permit: Number(key.slice(permits.length)), isTaken: exists });
+    else if (key.startsWith(permits)) {
+      const [periodMs = 0, permit = 0] = key.slice(permits.length).split('/', 2).map(Number);
+      this.#changes.permits.push({ periodMs, permit, isTaken: exists });
+    }
   }
 
   #claim(entry: Entry, found: KeyState | undefined): void {

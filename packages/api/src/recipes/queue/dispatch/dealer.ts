@@ -15,6 +15,8 @@ import { Permits } from './permits.js';
 const OFFER_MS = 500;
 /** Most ready jobs that are passed over. */
 const SPREAD_MAX = 256;
+/** Number of workers in a set that take as much memory as one record. */
+const WORKERS_PER_RECORD = 8;
 
 interface Offer {
   readonly entry: Entry;
@@ -34,12 +36,15 @@ interface News {
 export class Dealer {
   readonly #store: BasicStore;
   readonly #backlog: Backlog;
-  readonly #permits: Permits;
+  /** The permits of each `perMs`. Workers differ in it during a deploy that changes the limit. */
+  readonly #permits = new Map<number, Permits>();
   /** The workers, each with the revision of its latest claim. */
   readonly #workers = new Map<Applicant, number>();
   readonly #byLease = new Map<bigint, Applicant>();
-  /** The workers that wait, in the order of their turns, each with the number of jobs that it waits for. */
+  /** The workers that wait, longest first, each with the number of jobs that it waits for. */
   readonly #wanted = new Map<Applicant, number>();
+  /** The workers that have let an offer lapse, and have said nothing since. */
+  readonly #silent = new WeakSet<Applicant>();
   /** The offers by their jobs' ids, oldest first. */
   readonly #offers = new Map<string, Offer>();
   /** The workers that may still count on a lapsed offer, by the job's id. */
@@ -52,12 +57,13 @@ export class Dealer {
   constructor(store: BasicStore, backlog: Backlog) {
     this.#store = store;
     this.#backlog = backlog;
-    this.#permits = new Permits(store.random());
   }
 
   /** Number of records in memory. */
   get size(): number {
-    return this.#permits.size + this.#offers.size + this.#lapsed.size;
+    let size = this.#offers.size + this.#lapsed.size * Math.ceil(this.#workers.size / WORKERS_PER_RECORD);
+    for (const permits of this.#permits.values()) size += 1 + permits.size;
+    return size;
   }
 
   join(worker: Applicant): void {
@@ -65,6 +71,7 @@ export class Dealer {
     this.#byLease.set(worker.lease, worker);
     const { claims } = this.#newsFor(worker);
     for (const claim of this.#backlog.claimsOf(worker.lease)) claims.push(claim);
+    this.#backlog.forgetSkips();
     this.#respond();
   }
 
@@ -90,8 +97,8 @@ export class Dealer {
       this.#withdraw(entry.id);
       this.#backlog.review(entry);
     }
-    for (const { permit, isTaken } of permits) {
-      const spoilt = this.#permits.see(permit, isTaken);
+    for (const { periodMs, permit, isTaken } of permits) {
+      const spoilt = this.#permitsOf(periodMs).see(permit, isTaken);
       if (spoilt !== undefined) this.#withdraw(spoilt);
     }
     this.#deal();
@@ -102,6 +109,7 @@ export class Dealer {
     const { wanted = 0, spares = 0, returned = [], skipped = [], claimedRevision = 0 } = request;
     if (!this.#workers.has(worker)) return;
     this.#workers.set(worker, claimedRevision);
+    this.#silent.delete(worker);
     for (const { id = '', revision = 0 } of skipped) this.#backlog.skip(id, revision);
     for (const id of returned) {
       const offer = this.#offers.get(id);
@@ -113,14 +121,22 @@ export class Dealer {
     this.#respond();
   }
 
-  /** Offers one job to each waiting worker in turn. A worker that waits for more goes to the back, where the loop meets it again. */
+  /** Offers one job to each waiting worker, and to silent ones only what is left. A worker that waits for more goes to the back. */
   #deal(): void {
-    for (const [worker, wanted] of this.#wanted) {
-      if (this.#backlog.isPaused || this.#backlog.ready.size === 0) return;
-      if (!this.#offer(worker, 'offers')) continue;
-      this.#wanted.delete(worker);
-      if (wanted > 1) this.#wanted.set(worker, wanted - 1);
+    for (const takesSilent of [false, true]) {
+      for (const [worker, wanted] of this.#wanted) {
+        if (this.#backlog.isPaused || this.#backlog.ready.size === 0) return;
+        if (this.#silent.has(worker) !== takesSilent || !this.#offer(worker, 'offers')) continue;
+        this.#wanted.delete(worker);
+        if (wanted > 1) this.#wanted.set(worker, wanted - 1);
+      }
     }
+  }
+
+  #permitsOf(periodMs: number): Permits {
+    const permits = this.#permits.get(periodMs) ?? new Permits(this.#store.random());
+    this.#permits.set(periodMs, permits);
+    return permits;
   }
 
   /** Returns false if no job may start at this worker now. */
@@ -128,7 +144,7 @@ export class Dealer {
     const entry = this.#next();
     if (entry === undefined) return false;
     const { id, modRevision } = entry;
-    const permit = worker.permits === 0 ? 0 : this.#permits.reserve(worker.permits, id);
+    const permit = worker.permits === 0 ? 0 : this.#permitsOf(worker.periodMs).reserve(worker.permits, id);
     if (permit === undefined) return false;
     entry.isOffered = true;
     this.#backlog.review(entry);
@@ -148,9 +164,9 @@ export class Dealer {
     return other?.priority === first.priority ? other : first;
   }
 
-  #end({ entry, permit }: Offer): void {
+  #end({ entry, worker, permit }: Offer): void {
     this.#offers.delete(entry.id);
-    this.#permits.release(permit);
+    this.#permits.get(worker.periodMs)?.release(permit);
     entry.isOffered = false;
     this.#backlog.review(entry);
   }
@@ -178,6 +194,7 @@ export class Dealer {
       if (madeMs > dueMs) break;
       // The backlog lags while it reads a page. A worker that is ahead of it has probably used its offer.
       if ((this.#workers.get(worker) ?? 0) > this.#backlog.revision) continue;
+      this.#silent.add(worker);
       this.#lapsed.set(entry.id, (this.#lapsed.get(entry.id) ?? new Set()).add(worker));
       this.#end(offer);
     }

@@ -132,7 +132,7 @@ export class Pages {
 
   async #pageOf(priority: number, { found, more }: Sorted, passed: Passed, mayHaveLower: boolean): Promise<Page> {
     const keys = this.#keys;
-    const [first, last] = [found[0], found.at(-1)].map((state) => state && turnOf(priority, state));
+    const [first, last] = [found[0], found.at(-1)].map((state) => state && rankRevisionOf(priority, state));
     if (first === undefined || last === undefined) return { jobs: [], next: undefined };
     if (more && first === last) {
       // One transaction has added more jobs than a page holds.
@@ -181,14 +181,16 @@ export class Pages {
     let [found, more] = [[] as KeyState[], false];
     const cut = (): void => {
       more ||= found.length > this.#size;
-      found = found.toSorted((one, other) => turnOf(priority, one) - turnOf(priority, other)).slice(0, this.#size);
+      found = found
+        .toSorted((one, other) => rankRevisionOf(priority, one) - rankRevisionOf(priority, other))
+        .slice(0, this.#size);
     };
     for await (const { id, keyValue } of this.#ids(this.#prefixOf(priority))) {
       for (const other of others) {
         while (other.id !== undefined && other.id < id) other.id = (await other.ids.next()).value?.id;
       }
-      const turn = turnOf(priority, keyValue);
-      if (turn < from || turn > this.#revision || others.some((other) => other.id === id)) continue;
+      const rankRevision = rankRevisionOf(priority, keyValue);
+      if (rankRevision < from || rankRevision > this.#revision || others.some((other) => other.id === id)) continue;
       if (found.push(stateOf(keyValue)) > 2 * this.#size) cut();
     }
     cut();
@@ -246,7 +248,7 @@ export function afterFolder(key: Uint8Array, from: number): Uint8Array {
   return next;
 }
 
-/** Returns the revision that decides a job's turn within its priority. */
-function turnOf(priority: number, found: Pick<KeyValue, 'createRevision' | 'modRevision'>): number {
+/** Returns the revision that decides a job's rank within its priority. */
+function rankRevisionOf(priority: number, found: Pick<KeyValue, 'createRevision' | 'modRevision'>): number {
   return priority === 0 ? found.createRevision : found.modRevision;
 }

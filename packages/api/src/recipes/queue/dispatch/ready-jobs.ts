@@ -3,24 +3,24 @@
 export interface Rank {
   readonly priority: number;
   /** Revision at which the job was added. */
-  readonly turn: number;
+  readonly rankRevision: number;
 }
 
 export interface Ranked extends Rank {
   /** Orders the jobs that one transaction has added. */
   readonly id: string;
   /** Index in the heap, or NOT_READY. */
-  place: number;
+  heapIndex: number;
 }
 
 export const NOT_READY = -1;
 
-export function byTurn(one: Rank, other: Rank): number {
-  return other.priority - one.priority || one.turn - other.turn;
+export function byPriorityAndAge(one: Rank, other: Rank): number {
+  return other.priority - one.priority || one.rankRevision - other.rankRevision;
 }
 
 export function byRank(one: Ranked, other: Ranked): number {
-  return byTurn(one, other) || (one.id < other.id ? -1 : 1);
+  return byPriorityAndAge(one, other) || (one.id < other.id ? -1 : 1);
 }
 
 export class ReadyJobs<Job extends Ranked> {
@@ -41,41 +41,41 @@ export class ReadyJobs<Job extends Ranked> {
 
   /** Adds a job unless it is there. Its rank must not change until it is deleted. */
   add(job: Job): void {
-    if (job.place === NOT_READY) this.#settle(job, this.#heap.push(job) - 1);
+    if (job.heapIndex === NOT_READY) this.#settle(job, this.#heap.push(job) - 1);
   }
 
   delete(job: Job): void {
-    const { place } = job;
-    if (place === NOT_READY) return;
-    job.place = NOT_READY;
+    const { heapIndex } = job;
+    if (heapIndex === NOT_READY) return;
+    job.heapIndex = NOT_READY;
     const last = this.#heap.pop() as Job;
-    if (last !== job) this.#settle(last, place);
+    if (last !== job) this.#settle(last, heapIndex);
   }
 
   /** Puts a job at the index `from`, and moves it up or down until the heap is in order. */
   #settle(job: Job, from: number): void {
-    let place = from;
-    for (let next = this.#toward(job, place); next !== undefined; next = this.#toward(job, place)) {
-      const free = next.place;
-      this.#put(next, place);
-      place = free;
+    let heapIndex = from;
+    for (let next = this.#toward(job, heapIndex); next !== undefined; next = this.#toward(job, heapIndex)) {
+      const free = next.heapIndex;
+      this.#put(next, heapIndex);
+      heapIndex = free;
     }
-    this.#put(job, place);
+    this.#put(job, heapIndex);
   }
 
-  /** Returns the parent or child with which a job at `place` must change places, if any. */
-  #toward(job: Job, place: number): Job | undefined {
+  /** Returns the parent or child with which a job at `heapIndex` must change places, if any. */
+  #toward(job: Job, heapIndex: number): Job | undefined {
     const heap = this.#heap;
-    const parent = place === 0 ? undefined : heap[(place - 1) >> 1];
+    const parent = heapIndex === 0 ? undefined : heap[(heapIndex - 1) >> 1];
     if (parent !== undefined && byRank(job, parent) < 0) return parent;
-    const left = heap[2 * place + 1];
-    const right = heap[2 * place + 2];
+    const left = heap[2 * heapIndex + 1];
+    const right = heap[2 * heapIndex + 2];
     const child = left !== undefined && right !== undefined && byRank(right, left) < 0 ? right : left;
     return child !== undefined && byRank(child, job) < 0 ? child : undefined;
   }
 
-  #put(job: Job, place: number): void {
-    this.#heap[place] = job;
-    job.place = place;
+  #put(job: Job, heapIndex: number): void {
+    this.#heap[heapIndex] = job;
+    job.heapIndex = heapIndex;
   }
 }
