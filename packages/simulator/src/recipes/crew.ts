@@ -17,12 +17,12 @@ import { ProcessClock } from './process-clock.js';
 /** The environment in which a simulated program runs. */
 export interface Setting {
   /** Returns a random number in [0, 1). */
-  random(): number;
-  pick<Choice>(choices: readonly Choice[]): Choice;
+  readonly random: () => number;
+  readonly pick: <Choice>(choices: readonly Choice[]) => Choice;
   /** Virtual time in milliseconds. */
-  nowMs(): number;
+  readonly nowMs: () => number;
   /** Sleeps on the clock of the process that owns `store`. Pausing the process extends the sleep. */
-  sleep(store: Store, delayMs: number): Promise<void>;
+  readonly sleep: (store: Store, delayMs: number) => Promise<void>;
   /**
    * Fails the run with this error. Programs call this function instead of throwing, because the queue and schedule recipes swallow
    * exceptions from callbacks.

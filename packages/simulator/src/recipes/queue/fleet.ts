@@ -94,7 +94,7 @@ class Fleet implements Crew {
     const calmMs = setting.nowMs();
     while (this.#producers > 0 || ledger.queued.length > 0) {
       require(setting.nowMs() - Math.max(calmMs, ledger.progressMs) < STUCK_MS, 'job stuck', () =>
-        `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id)}] have waited for ${STUCK_MS} ms`);
+        `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id).join()}] have waited for ${STUCK_MS} ms`);
       await setting.sleep(store, 200);
     }
     this.#isDone = true;
