@@ -3,9 +3,10 @@
  * frozen or cut off. A deploy is no such trouble, and neither is a single failed call that the worker has time to repeat.
  */
 import { Store, StoreError } from '@quorate/api';
+import { onAbort } from '@quorate/api/common/signals';
 import type { Setting } from '../crew.js';
 
-/** Milliseconds from which a call is slow enough to endanger a lease. */
+/** Milliseconds from which a call counts as a trouble. */
 const SLOW_MS = 500;
 /** Milliseconds within which a worker repeats a call after its first failure. */
 const REPEAT_MS = 100;
@@ -24,8 +25,15 @@ export class Troubles {
     const { leases } = backend;
     backend.txn = this.#observed(backend.txn.bind(backend));
     backend.range = this.#observed(backend.range.bind(backend));
-    leases.grant = this.#observed(leases.grant.bind(leases));
-    leases.keepAliveOnce = this.#observed(leases.keepAliveOnce.bind(leases));
+    const grant = leases.grant.bind(leases);
+    leases.grant = this.#observed(async (...given: Parameters<typeof grant>) => {
+      const lease = await grant(...given);
+      // Renewals bypass the backend, so their failure shows only as the loss of the lease.
+      onAbort(lease.signal, () => {
+        if (!store.closed.aborted) this.add();
+      });
+      return lease;
+    });
   }
 
   /** Records a trouble that begins now. */
