@@ -13,8 +13,8 @@ import { Permits } from './permits.js';
 
 /** Milliseconds after which an unused offer lapses, because its worker may be frozen. The check takes up to half as long again. */
 const OFFER_MS = 500;
-/** Most ready jobs that are passed over. */
-const SPREAD_MAX = 256;
+/** Most ready jobs that are passed over, for each open offer. Other dispatchers probably have as many offers to stay clear of. */
+const SPREAD_PER_OFFER = 64;
 /** Number of workers in a set that take as much memory as one record. */
 const WORKERS_PER_RECORD = 8;
 
@@ -86,11 +86,13 @@ export class Dealer {
   }
 
   see({ entries, claims, permits }: Changes): void {
+    const spreadMax = SPREAD_PER_OFFER * this.#offers.size;
     for (const { id, revision, lease } of claims) {
       const [worker, offer] = [this.#byLease.get(lease), this.#offers.get(id)];
       if (worker !== undefined) this.#newsFor(worker).claims.push({ id, revision });
       if (offer === undefined || revision === 0) continue;
-      this.#spread = worker === undefined ? Math.min(2 * this.#spread + 1, SPREAD_MAX) : Math.max(0, this.#spread - 1);
+      const spread = worker === undefined ? 2 * this.#spread + 1 : Math.max(0, this.#spread - 1);
+      this.#spread = Math.min(spread, spreadMax);
       if (offer.worker === worker) this.#end(offer);
     }
     for (const entry of entries) {

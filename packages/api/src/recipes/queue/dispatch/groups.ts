@@ -19,8 +19,9 @@ import { isPassingSomeDay, persist } from '../../retry.js';
 import type { QueueKeys } from '../keys.js';
 import { afterFolder, PAGES_MAX, SORT_DEADLINE_MS } from './pages.js';
 
-/** Most changed groups in one transaction, and most that a scan adds to them. */
-const BATCH_MAX = 32;
+/** Most groups in one transaction, and most that a scan contributes. etcd allows 128 operations. */
+const BATCH_MAX = 100;
+const SCANNED_MAX = 50;
 /** Most changed groups that are remembered. A scan finds the others. */
 const CHANGED_MAX = 10_000;
 /** Most places of a line that is read whole for each turn. */
@@ -78,10 +79,9 @@ export class Groups {
     let hasLines = false;
     while (!signal.aborted) {
       const lines = new Set(await persist(store, signal, () => this.#scan()));
-      const linesMax = lines.size + BATCH_MAX;
       for (const line of this.#changed) {
         this.#changed.delete(line);
-        if (lines.add(line).size === linesMax) break;
+        if (lines.add(line).size === BATCH_MAX) break;
       }
       hasLines ||= lines.size > 0;
       await persist(store, signal, () => this.#advance([...lines]), isPassingSomeDay);
@@ -113,7 +113,7 @@ export class Groups {
       this.#scanFrom = all.key;
       this.#scanBegunMs = clock.nowMs();
     }
-    const { keyValues, more } = await this.#range({ ...all, key: this.#scanFrom, limit: BATCH_MAX, keysOnly: true });
+    const { keyValues, more } = await this.#range({ ...all, key: this.#scanFrom, limit: SCANNED_MAX, keysOnly: true });
     const last = more ? keyValues.at(-1)?.key : undefined;
     this.#scanFrom = last && afterFolder(last, all.key.length);
     this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (clock.nowMs() - this.#scanBegunMs));
