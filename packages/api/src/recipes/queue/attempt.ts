@@ -96,7 +96,11 @@ export class Attempt<Type> {
     const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
     const failed = async (error: unknown): Promise<boolean> => {
       if (!this.#isExcused(this.#conductOf(error))) return await record(error);
-      await claims.giveBack(this.claim, isJobError(error) ? error.postponeMs : 0);
+      if (!isJobError(error) || error.postponeMs === undefined) await claims.giveBack(this.claim);
+      else {
+        const postponed = { ...this.#storedJob(), error: messageWithCauses(error) };
+        await claims.record(this.claim, postponed, { retryAfterMs: error.postponeMs });
+      }
       return true;
     };
     const done = ({ effects, result }: Returned): Promise<boolean> => {
@@ -187,8 +191,10 @@ export class Attempt<Type> {
     Object.defineProperty(context, 'completion', { enumerable: false });
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
+      if (job.group !== undefined) Object.assign(given, { group: job.group });
       const result = await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
-      return { effects: completion, result };
+      // An arrow function without braces returns what completion.do() does, which is no result.
+      return { effects: completion, result: result === completion ? undefined : result };
     } finally {
       completion.close();
       hasEnded = true;
@@ -197,12 +203,16 @@ export class Attempt<Type> {
     }
   }
 
+  /** The job is parsed again, because the handler may have changed its value. */
+  #storedJob(): StoredJob {
+    return withCrashes(jobIn(this.claim.stored) as StoredJob, this.claim.crashes);
+  }
+
   /** Records a failed attempt. `added` is 0 if the attempt was an earlier one, and the job has none left. */
   async #fail(error: unknown, attempt: number, added: 0 | 1): Promise<void> {
     const { store, queue, claims, onFailure, hooks } = this.#place;
     const { claim } = this;
-    // The job is parsed again, because the handler may have changed its value.
-    const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
+    const before = this.#storedJob();
     const failures = Math.max(1, before.failures + added);
     const asked = isJobError(error) ? error : undefined;
     const isLast = added === 0 || asked?.retry === false || failures >= (before.attempts ?? queue.attempts);

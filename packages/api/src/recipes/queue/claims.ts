@@ -169,13 +169,12 @@ export class Claims {
     );
   }
 
-  /** Ends a claim without counting its attempt. The job then waits for `delayMs`. */
-  async giveBack(claim: Claim, delayMs = 0): Promise<void> {
+  /** Ends a claim without counting its attempt. */
+  async giveBack(claim: Claim): Promise<void> {
     const { alone, shared } = claim.crashes;
     const job = alone + shared === 0 ? undefined : jobIn(claim.stored);
-    const delay = delaying(this.#store, this.#keys, claim.id, delayMs);
-    if (job === undefined) await this.#ifMine(claim, [...this.#releasing(claim), ...delay]);
-    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: delayMs });
+    if (job === undefined) await this.#ifMine(claim, this.#releasing(claim));
+    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: 0 });
   }
 
   /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */

@@ -54,7 +54,7 @@ export interface QueuedJob<Type> {
   readonly attempts?: number;
   /** The handler's return value, if the job is done. */
   readonly result?: unknown;
-  /** Message of the last error. A job that is done has one only if its result could not be kept. */
+  /** Message of the last error, also one that has put the job off. A job that is done has one only if its result could not be kept. */
   readonly error?: string;
   readonly addedAt?: number;
   /** Time of the last failure. */

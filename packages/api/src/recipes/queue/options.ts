@@ -88,6 +88,8 @@ export interface Job<Type> {
   readonly value: Type;
   /** Attempt number, starting at 1. */
   readonly attempt: number;
+  /** The job's group, if it has one. */
+  readonly group?: string;
   /** Key of this worker's claim on the job. */
   readonly key: string;
   /** Revision at which the job was claimed. Increases with each attempt, so it can serve as a fencing token. */

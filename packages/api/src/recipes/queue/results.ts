@@ -1,6 +1,7 @@
 /** The records of finished jobs, for queues with `keepDoneMs`, and the wait for them. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { shown } from '../../arguments/values.js';
+import { backoffMs } from '../../common/backoff.js';
 import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
@@ -13,6 +14,9 @@ import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys
 
 /** Most bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
 const BYTES_MAX = 1024 * 1024;
+/** Milliseconds after which a waiter reads again. A client leaves a frozen member much sooner for a read than for a quiet watch. */
+const REREAD_MS = 1_000;
+const REREAD_MS_MAX = 60_000;
 
 /**
  * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept must not fail the
@@ -46,10 +50,10 @@ export async function endOf<Type>(
   const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
   const [key, call] = [keys.of('jobs', id), { signal: ends.signal }];
   const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
-    for (;;) {
+    for (let rounds = 0; ; rounds += 1) {
       const { count, revision } = await store.kv.range({ key, countOnly: true, ...call });
-      if (count > 0)
-        for await (const _ of store.watch({ key, noPut: true, startRevision: revision + 1, ...call })) break;
+      const waitMs = backoffMs(rounds, REREAD_MS, REREAD_MS_MAX);
+      if (count > 0 && !(await isDeletedWithin(store, { key, startRevision: revision + 1, ...call }, waitMs))) continue;
       const job = await jobOf<Type>(store, keys, id, call);
       // A failed job may have been retried meanwhile.
       if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
@@ -62,6 +66,22 @@ export async function endOf<Type>(
     throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
   } finally {
     deadline.clear();
+    ends.end();
+  }
+}
+
+async function isDeletedWithin(
+  store: BasicStore,
+  watch: { readonly key: string; readonly startRevision: number; readonly signal: AbortSignal },
+  waitMs: number,
+): Promise<boolean> {
+  const ends = linked(watch.signal);
+  const stopTimer = store.clock.after(waitMs, () => ends.abort());
+  try {
+    for await (const _ of store.watch({ ...watch, noPut: true, signal: ends.signal })) return true;
+    return false;
+  } finally {
+    stopTimer();
     ends.end();
   }
 }

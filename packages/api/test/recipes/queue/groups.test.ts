@@ -51,7 +51,7 @@ test('a delay and a retry hold a group up, a failed job lets it go on, and retry
   for (const id of ['bad', 'removed', 'late', 'last'])
     await queue.add(1, { id, group: 'g', delayMs: id === 'late' ? 5_000 : 0 });
   await queue.remove('removed');
-  void queue.work(({ id }) => assert.ok(runs.push(id) > 2), { parallel: 4 });
+  void queue.work((job) => assert.ok(job.group === 'g' && runs.push(job.id) > 2), { parallel: 4 });
   await store.clock.advance(3_000);
   const { state, group, failures } = (await queue.get('bad')) ?? assert.fail();
   assert.deepEqual([state, group, failures, await queue.retry('bad')], ['failed', 'g', 2, true]);
@@ -87,7 +87,8 @@ test('a job that is put off keeps its only attempt, and is no failure', async ()
     onFailure: () => attempts.push(-1),
   });
   await store.clock.advance(900);
-  assert.deepEqual([attempts.length, (await queue.get('a'))?.state], [1, 'delayed']);
+  const { state, failures, error } = (await queue.get('a')) ?? assert.fail();
+  assert.deepEqual([attempts.length, state, failures, error], [1, 'delayed', 0, 'busy']);
   await store.clock.advance(2_000);
   assert.deepEqual([attempts, await queue.get('a')], [[1, 1, 1], undefined]);
 });

@@ -1,7 +1,7 @@
 /** Tests the finished jobs that a queue keeps, and the wait for them. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { op } from '@quorate/api';
+import { op, Store } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { openMember } from '../../stores.js';
 
@@ -84,4 +84,21 @@ test('a job that fails does not show the result of an earlier job with its id', 
     await store.clock.advance(3_000);
     assert.equal((await queue.get('a'))?.state, state);
   }
+});
+
+test('finished() does not rely on a watch that stays silent, and a completion is no result', async (t) => {
+  await using store = testStore();
+  const [waiter, ends] = [store.another(), [] as unknown[]];
+  const backend = Store.backendOf(waiter);
+  const watch = backend.watch.bind(backend);
+  const silent: typeof watch = (range, settings) => watch(range, { ...settings, noDelete: true });
+  t.mock.method(backend, 'watch', silent);
+  await store.queue('q').add(1, { id: 'a', delayMs: 2_000 });
+  void store.queue('q', { keepDoneMs: 60_000 }).work((_, { completion }) => completion.do(op.put('written', '')));
+  void waiter
+    .queue('q')
+    .finished('a')
+    .then((job) => ends.push(job?.state, job?.result));
+  await store.clock.advance(4_000);
+  assert.deepEqual(ends, ['done', undefined]);
 });
