@@ -11,12 +11,12 @@ function inQueue(path: string, find: string, replace: string): Edit {
 export const queues: readonly Mutant[] = [
   {
     ...safety,
-    name: 'interrupted-job-is-done',
-    planted: 'queue: a job whose handler was interrupted or has put it off is deleted',
+    name: 'postponed-job-is-done',
+    planted: 'queue: a job whose handler has put it off is deleted',
     edits: [
       inQueue(
         'attempt',
-        'claims.giveBack(this.claim, isJobError(error) ? error.postponeMs : 0)',
+        'claims.record(this.claim, postponed, { retryAfterMs: error.postponeMs })',
         'finish({ claim: this.claim, job })',
       ),
     ],
