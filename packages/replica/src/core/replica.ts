@@ -21,7 +21,7 @@ import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
 import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
 import type { Wal } from '../wal/wal.js';
-import { decodePeerMessage, type PeerMessage } from '../wire/index.js';
+import { decodePeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
 import type { Checks } from './checks/checks.js';
@@ -29,14 +29,15 @@ import type { Quarantine } from './checks/quarantine.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
 import { type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
-import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
+import { deliver, type Recipients } from './delivery.js';
+import { Halting } from './halting.js';
 import { ClusterTime } from './maintenance/cluster-time.js';
 import { EarlyCommands } from './maintenance/early-commands.js';
 import type { HistoryRoom } from './maintenance/history.js';
 import type { LeaderDuties } from './maintenance/leader-duties.js';
 import { LogWindow } from './maintenance/log-window.js';
 import { Publishing } from './maintenance/publishing.js';
-import { isGivenUp, isOnlyVoter, isStranger, reasonToStop, removed } from './maintenance/stop-conditions.js';
+import { isOnlyVoter, isStranger, removed } from './maintenance/stop-conditions.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
 import type { Departure } from './members/departure.js';
 import { DirectoryMarks } from './members/directory-marks.js';
@@ -102,6 +103,8 @@ export class Replica implements NetworkInput {
   readonly directories: DirectoryMarks;
   readonly #work: WorkMeter;
   readonly #applier: Applier;
+  readonly #recipients: Recipients;
+  readonly #halting: Halting;
   readonly #isUnreachable = (id: MemberId): boolean => this.#peers.isUnreachable(id);
 
   constructor(options: ReplicaOptions, seams: ReplicaSeams, recovered: RecoveredState, owner: ReplicaOwner) {
@@ -161,6 +164,8 @@ export class Replica implements NetworkInput {
     this.checks = makeChecks(parts, this.#storeDuties);
     this.quarantine = makeQuarantine(parts, this.#snapshots);
     this.#publishing = new Publishing(options, (operation, done) => this.administer(operation, done));
+    this.#recipients = this.#makeRecipients();
+    this.#halting = new Halting({ ...parts, ...this.#recipients });
     this.#updatePeers();
     // A sole voter campaigns immediately, because no other member can be the leader.
     if (isOnlyVoter(this.#state.config, options.memberId)) this.#raft.campaign();
@@ -181,6 +186,22 @@ export class Replica implements NetworkInput {
         this.quarantine.review();
       },
     });
+  }
+
+  #makeRecipients(): Recipients {
+    return {
+      raft: this.#raft,
+      outbox: this.#outbox,
+      router: this.#router,
+      snapshots: this.#snapshots,
+      storeDuties: this.#storeDuties,
+      checks: this.checks,
+      quarantine: this.quarantine,
+      directories: this.directories,
+      departure: this.#departure,
+      priorities: this.#priorities,
+      leaderless: this.#leaderless,
+    };
   }
 
   #parts(): Parts {
@@ -308,7 +329,7 @@ export class Replica implements NetworkInput {
     this.#peers.heardFrom(from);
     // A malformed frame throws a WireError here. The network layer then closes the connection to the sender.
     const message = decodePeerMessage(this.#seams.platform, frame, { from, to: this.#options.memberId });
-    this.#receive(from, message);
+    deliver(this.#recipients, from, message);
     this.#requestTurnIfDue();
   }
 
@@ -417,24 +438,14 @@ export class Replica implements NetworkInput {
   }
 
   #stopIfGivenUp(): void {
-    const { removalReporters } = this.#peers;
-    // Even if peers report that this member was removed, keep running while a configuration change is unapplied. That change may add voters
-    // that cannot reach a quorum without this member.
-    if (removalReporters.size === 0 || this.#raft.core.hasUnappliedConfig) return;
-    if (isGivenUp(this.#state.config, removalReporters, this.#leaderless.ticks, this.#options.electionTicks))
-      this.#halt(removed);
+    if (this.#halting.isGivenUp) this.#halt(removed);
   }
 
   /** Halts the member if it must not keep running, for example after its removal. Returns true if the member is halted. */
   #hasToStop(disputedBy?: MemberId): boolean {
     if (this.#halted) return true;
-    const reason =
-      this.#storeDuties.reasonToStop ??
-      this.quarantine.reasonToStop ??
-      reasonToStop(this.#options, this.#state, this.#raft, this.#peers.met, disputedBy);
-    // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
-    // needs the response.
-    if (reason === undefined || (reason === removed && this.#requests.forwarded > 0)) return false;
+    const reason = this.#halting.reason(disputedBy);
+    if (reason === undefined) return false;
     this.#halt(reason);
     return true;
   }
@@ -557,47 +568,6 @@ export class Replica implements NetworkInput {
     this.#requests.leaderChanged(leader, this.#nowTick, this.#options, this.#isUnreachable);
     this.#reads.reissue(this.#nowTick + 1);
     this.#router.submitWaiting();
-  }
-
-  // ---- messages --------------------------------------------------------------------------------------------------
-
-  #receive(from: MemberId, message: PeerMessage): void {
-    switch (message.kind) {
-      case 'raft':
-        refuseNonsense(message.message);
-        if (this.#storeDuties.overdue.holds(message.message) || this.#snapshots.excludes(message.message)) break;
-        if (this.quarantine.ignores(message.message)) break;
-        this.directories.received(message.message);
-        if (!this.#departure.ignores(message.message)) this.#raft.step(message.message);
-        if (message.message.type === 'heartbeat-response') this.#outbox.spares.answered();
-        break;
-      case 'forward':
-        this.#router.receive(from, message);
-        break;
-      case 'forward-reply':
-        this.#leaderless.deaf.responded();
-        this.#router.receiveReply(from, message);
-        break;
-      case 'snapshot-begin':
-      case 'snapshot-chunk':
-      case 'snapshot-ack':
-        if (message.kind === 'snapshot-begin') refuseNoSnapshot(message);
-        this.#snapshots.receive(from, message);
-        break;
-      case 'priority-request':
-      case 'priority':
-        this.#priorities.receive(from, message);
-        break;
-      case 'check-request':
-      case 'hash-request':
-      case 'hash':
-        this.checks.receive(from, message);
-        break;
-      case 'date-request':
-      case 'date':
-        this.#storeDuties.dates.receive(from, message);
-        break;
-    }
   }
 
   // ---- maintenance -----------------------------------------------------------------------------------------------

@@ -13,9 +13,10 @@
  * docs/internals/disk-format.md describes the format, the assumptions about disks, and each case of a crash.
  */
 
-import { assert, assertionFailed } from '@quorate/common/assert';
-import type { Entry, HardState } from '@quorate/raft';
+import { assert } from '@quorate/common/assert';
+import type { HardState } from '@quorate/raft';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
+import { BatchValidator, type LogPosition, type Pending, type WalBatch } from './batch-validator.js';
 import { FRAME_HEADER_BYTES } from './format/frame.js';
 import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
@@ -24,6 +25,7 @@ import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIREC
 import type { LogMarks } from './marks.js';
 import { SegmentPreparer } from './preparer.js';
 import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenOf } from './segment-info.js';
+import { SegmentRemover } from './segment-remover.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
 import { inOrder, type Step } from './steps.js';
 
@@ -63,20 +65,6 @@ export interface WalOptions {
   readonly mustExist?: boolean | undefined;
 }
 
-export interface WalBatch {
-  readonly hardState: HardState | undefined;
-  readonly entries: readonly Entry[];
-  /** If set, the log is discarded and restarts after this snapshot. The snapshot file must already be durable. */
-  readonly reset: { readonly index: number; readonly term: number } | undefined;
-  /** Forces a sync (see Ready.mustSync). Even without this flag, a batch is synced unless it changes only the commit index. */
-  readonly mustSync: boolean;
-}
-
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
-}
-
 /** The result of recovery, from which the log continues. */
 export interface WalState {
   /** The log's segments in ascending order. The list is empty for a new directory. */
@@ -105,20 +93,14 @@ export interface WalState {
 
 const NOTHING: WalBatch = { hardState: undefined, entries: [], reset: undefined, mustSync: true };
 
-interface Pending {
-  readonly batch: WalBatch;
-  /** Upper bound on the encoded size of the batch's records. */
-  readonly recordBytes: number;
-  readonly mustSync: boolean;
-  readonly done: DiskDone;
-}
-
 export class Wal {
   readonly #disk: Disk;
   readonly #platform: Platform;
   readonly #options: WalOptions;
   readonly #writer: FrameWriter;
   readonly #preparer: SegmentPreparer;
+  readonly #validator: BatchValidator;
+  readonly #remover: SegmentRemover;
   readonly #marks: LogMarks;
   readonly #segments: SegmentInfo[];
   #start: WalState | undefined;
@@ -136,12 +118,6 @@ export class Wal {
   /** The last log position and the hard state, counting only the batches that have been encoded for writing. */
   #last: LogPosition;
   #hardState: HardState;
-  /**
-   * The last log position and the hard state, counting all appended batches, even those still queued. The next append is validated against
-   * both values.
-   */
-  #acceptedLast: LogPosition;
-  #acceptedHardState: HardState;
 
   #queue: Pending[] = [];
   /** True while a write is in flight, and until startup has finished. */
@@ -149,8 +125,6 @@ export class Wal {
   #failure: DiskError | undefined;
   #closing: DiskDone | undefined;
   #closed = false;
-  #releases: Step[] = [];
-  #releasing = false;
   /** True if the next write must go into a new segment. */
   #isLeaving = false;
   #bytesWritten = 0;
@@ -177,8 +151,11 @@ export class Wal {
     this.#prepareAtBytes = state.capacityBytes / 4;
     this.#last = state.last;
     this.#hardState = state.hardState;
-    this.#acceptedLast = state.reset ?? state.last;
-    this.#acceptedHardState = state.hardState;
+    this.#validator = new BatchValidator(state.reset ?? state.last, state.hardState);
+    this.#remover = new SegmentRemover(disk, state.segments, {
+      isLastDurable: () => this.#starting === undefined && this.#hasDurableFrame(),
+      released: () => this.#pump(),
+    });
   }
 
   /** Bytes written since startup, excluding the zero fill of new segments. */
@@ -203,7 +180,7 @@ export class Wal {
 
   /** True while segments are being removed. */
   get isReleasing(): boolean {
-    return this.#releasing;
+    return this.#remover.isReleasing;
   }
 
   /** Whether a restart would read this segment. */
@@ -275,7 +252,7 @@ export class Wal {
       done(this.#failure);
       return;
     }
-    const pending = this.#accept(batch, done);
+    const pending = this.#validator.accept(batch, done);
     this.#pendingBytes += pending.recordBytes;
     this.#queue.push(pending);
     this.#pump();
@@ -292,13 +269,7 @@ export class Wal {
    */
   release(index: number, done: DiskDone): void {
     this.#marks.release(index);
-    this.#releases.push((next) =>
-      this.#removeBefore(index, (error) => {
-        done(error);
-        next(undefined);
-      }),
-    );
-    this.#nextRelease();
+    this.#remover.release(index, done);
   }
 
   /** Writes all queued batches, syncs, and stops using the disk. */
@@ -312,49 +283,6 @@ export class Wal {
     const waiting = this.#starting ?? [];
     this.#starting = undefined;
     for (const done of waiting) done(error);
-  }
-
-  /** Checks that the batch continues the log, so that no broken history is written [B31] [B50] [B52]. */
-  #accept(batch: WalBatch, done: DiskDone): Pending {
-    let before = this.#acceptedHardState;
-    let last = this.#acceptedLast;
-    let recordBytes = 2 * HARD_STATE_BYTES;
-    const { hardState, entries, reset } = batch;
-    if (reset !== undefined) {
-      // Reject a reset to an older snapshot, which would drop acknowledged entries [B5] [B64].
-      assert(reset.index >= before.commit, `reset to ${reset.index} behind commit ${before.commit}`);
-      before = { ...before, commit: reset.index };
-      last = reset;
-      recordBytes += RESET_BYTES + HARD_STATE_BYTES;
-    }
-    let { index: lastIndex, term: lastTerm } = last;
-    for (const entry of entries) {
-      const { index, term, data } = entry;
-      // Use a plain `if` instead of assert(). Building an assertion message for every entry would cost more than the rest of the loop.
-      const follows = entry === entries[0] ? index <= lastIndex + 1 : index === lastIndex + 1;
-      const ascends = index <= lastIndex || term >= lastTerm;
-      const isSafe = Number.isSafeInteger(index) && Number.isSafeInteger(term) && data.length <= ENTRY_DATA_BYTES_MAX;
-      if (!(isSafe && follows && ascends && index > before.commit)) refuse(entry, before.commit, lastIndex, lastTerm);
-      lastIndex = index;
-      lastTerm = term;
-      recordBytes += ENTRY_OVERHEAD_BYTES + data.length;
-    }
-    last = entries.length === 0 ? last : { index: lastIndex, term: lastTerm };
-    if (hardState !== undefined) this.#acceptHardState(hardState, before, last.index);
-    const voted = hardState !== undefined && (hardState.term !== before.term || hardState.vote !== before.vote);
-    this.#acceptedLast = last;
-    this.#acceptedHardState = hardState ?? before;
-    // Sync votes, entries and resets even if the caller did not ask: losing them would break Raft's durability guarantees [B54].
-    const mustSync = batch.mustSync || voted || entries.length > 0 || reset !== undefined;
-    return { batch, recordBytes, mustSync, done };
-  }
-
-  #acceptHardState(state: HardState, before: HardState, lastIndex: number): void {
-    if (!(state.term >= before.term)) assertionFailed(`term ${state.term} after ${before.term}`);
-    if (!(state.commit >= before.commit)) assertionFailed(`commit ${state.commit} after ${before.commit}`);
-    if (!(state.commit <= lastIndex)) assertionFailed(`commit ${state.commit} beyond the log's end ${lastIndex}`);
-    const sameVote = state.term !== before.term || before.vote === 0 || state.vote === before.vote;
-    if (!sameVote) assertionFailed(`vote ${state.vote} after ${before.vote} in term ${state.term}`);
   }
 
   /** Starts the next write if none is running and something is queued. */
@@ -589,48 +517,8 @@ export class Wal {
     ];
   }
 
-  #nextRelease(): void {
-    if (this.#releasing) return;
-    const release = this.#releases.shift();
-    if (release === undefined) return;
-    this.#releasing = true;
-    release(() => {
-      this.#releasing = false;
-      this.#nextRelease();
-      this.#pump();
-    });
-  }
-
-  /** Removes segments oldest first, making each removal durable before the next, so that a crash leaves no gap in the log. */
-  #removeBefore(index: number, done: DiskDone): void {
-    const oldest = this.#segments[0] as SegmentInfo;
-    // Keep the second-to-last segment until the last segment's header and hard state are durable. Until then, the second-to-last segment
-    // holds the only durable copy of the term and vote.
-    const isDurable = this.#starting === undefined && this.#hasDurableFrame();
-    const removable = this.#segments.length - (isDurable ? 1 : 2);
-    if (removable < 1 || oldest.maxIndex > index) {
-      done(undefined);
-      return;
-    }
-    inOrder(
-      [
-        // Ignore 'not-found': an earlier attempt may have removed the file and then failed to sync the directory.
-        (next) => this.#disk.remove(oldest.path, (error) => next(error?.code === 'not-found' ? undefined : error)),
-        (next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),
-      ],
-      (error) => {
-        if (error !== undefined) {
-          done(error);
-          return;
-        }
-        this.#segments.shift();
-        this.#removeBefore(index, done);
-      },
-    );
-  }
-
   #finishClose(done: DiskDone): void {
-    if (this.#releasing) return;
+    if (this.#remover.isReleasing) return;
     this.#closing = undefined;
     this.#closed = true;
     this.#preparer.whenIdle(() => {
@@ -638,13 +526,4 @@ export class Wal {
       else done(this.#failure);
     });
   }
-}
-
-/** Throws an error that explains why `entry` cannot be appended to the log. */
-function refuse({ index, term, data }: Entry, commit: number, lastIndex: number, lastTerm: number): never {
-  assert(Number.isSafeInteger(index) && Number.isSafeInteger(term), `entry ${index} of term ${term}`);
-  assert(data.length <= ENTRY_DATA_BYTES_MAX, `entry ${index} has ${data.length} bytes`);
-  assert(index > commit, `entry ${index} would replace a committed one (commit ${commit})`);
-  assert(index <= lastIndex || term >= lastTerm, `entry ${index} of term ${term} after term ${lastTerm}`);
-  return assertionFailed(`entry ${index} leaves a gap after ${lastIndex}`);
 }

@@ -15,6 +15,7 @@
  */
 import type { Entry, HardState } from '@quorate/raft';
 import type { Disk, Platform } from '../seams/index.js';
+import type { LogPosition } from './batch-validator.js';
 import { EntryRun } from './entry-run.js';
 import { WalError } from './format/errors.js';
 import { decodeRecords, type RecordVisitor } from './format/record.js';
@@ -29,7 +30,7 @@ import {
   WAL_DIRECTORY,
 } from './format/segment.js';
 import { firstNonZero } from './format/zeros.js';
-import { type LogPosition, Wal, type WalOptions, type WalState } from './log.js';
+import { Wal, type WalOptions, type WalState } from './log.js';
 import { LogMarks } from './marks.js';
 import { PayloadMemory } from './payload-memory.js';
 import { READ_WINDOW_BYTES } from './read-window.js';

@@ -8,9 +8,9 @@
  * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
+import type { LogPosition } from './batch-validator.js';
 import { EntryRun } from './entry-run.js';
 import type { WalErrorCode } from './format/errors.js';
-import type { LogPosition } from './log.js';
 
 /** Describes why replay failed. The caller adds the file name and offset. */
 export interface ReplayRefusal {

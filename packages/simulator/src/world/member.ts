@@ -23,14 +23,12 @@ import {
   type Replica,
   type Result,
   reportFrameKind,
-  type TraceEventName,
-  type Tracer,
   type WalError,
 } from '@quorate/replica/internal';
 import type { Response } from '@quorate/store';
 import { require, Violation } from '../checks/violation.js';
+import { CrashPoints, type TraceListener } from './devices/crash-points.js';
 import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';
-import { GatedDisk } from './devices/gated-disk.js';
 import { gatedNetwork } from './devices/gated-network.js';
 import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
@@ -47,12 +45,8 @@ import { findMoved } from './whereabouts.js';
 
 /** Simulated process startup time in milliseconds. */
 const START_MS = 5;
-/** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
-const TRACE_CRASH_CHANCE = 0.03;
 /** Ticks that a graceful stop may take before the member is killed. */
 const STOP_TICKS = 100;
-
-export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
 
 /** Thrown when a starting member rejects its data directory. */
 class DirectoryRefused extends Error {}
@@ -65,6 +59,7 @@ export class Member implements Resident {
   readonly #world: Surroundings;
   readonly #random: SeededRandom;
   readonly #faults: Stream;
+  readonly #crashPoints: CrashPoints;
   #disk: MemoryDisk;
   #life: Life | undefined;
   #lives = 0;
@@ -106,6 +101,7 @@ export class Member implements Resident {
     this.name = name;
     this.#random = world.random.within(name);
     this.#faults = this.#random.stream('crash points');
+    this.#crashPoints = new CrashPoints(world, this, this.#faults);
     this.#disk = world.newDisk(this.#random.within('disk 0'));
     this.stall = new Stall(world.schedule);
     const isShared = world.scenario.plan === 'second-machine';
@@ -158,7 +154,7 @@ export class Member implements Resident {
     this.#lives += 1;
     const life = new Life(this.#lives);
     this.#life = life;
-    life.operationsLeft = this.#drawCrashPoint();
+    life.operationsLeft = this.#crashPoints.draw();
     this.#world.log.note('member', this.name, `starts, life ${life.number}`);
     this.#world.schedule.after(START_MS, () => this.enter(life, () => this.#begin(life)));
   }
@@ -442,10 +438,10 @@ export class Member implements Resident {
     return {
       clock: new SkewedClock(schedule, scenario.tickMs, tickMs),
       calendar: wrongCalendar(this.#world, this.name, () => life.driver?.replica.raft.config.voters.length ?? 0),
-      disk: this.#gatedDisk(life),
+      disk: this.#crashPoints.gatedDisk(life),
       loop: this.#loop(life, tickMs / scenario.tickMs),
       random: this.#random.within(`life ${life.number}`),
-      trace: this.#trace(life),
+      trace: this.#crashPoints.tracer(life),
       platform,
       ownership: this.#folder?.claim({
         loop: this.#loop(life, 1),
@@ -486,7 +482,10 @@ export class Member implements Resident {
     });
     life.endpoint = endpoint;
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: founding.lists(this), versions };
-    const allSeams = { ...seams, network: gatedNetwork(life, endpoint, () => this.#isCrashPoint(life, 'a send')) };
+    const allSeams = {
+      ...seams,
+      network: gatedNetwork(life, endpoint, () => this.#crashPoints.isReached(life, 'a send')),
+    };
     life.driver = new Driver(replicaOptions(scenario, identity, peering), allSeams, recovered, {
       halted: (reason) => this.#halted(life, reason),
       leaderChanged: (leader) => life.companion?.leaderChanged(leader),
@@ -544,66 +543,6 @@ export class Member implements Resident {
     if (life.over) return;
     if (life.isPaused) life.dueTimers.push(() => this.#wake(life, run));
     else this.enter(life, run);
-  }
-
-  // ---- crash points ----------------------------------------------------------------------------------------------
-
-  #drawCrashPoint(): number | undefined {
-    const { crashPointChance } = this.#world.scenario;
-    if (!this.#world.isStorm || !this.#world.isOn('crash-point')) return undefined;
-    return 1 + Math.floor((2 * this.#faults.fraction()) / crashPointChance);
-  }
-
-  /**
-   * Crashes the member if its planned crash is due. Call this before each disk or network operation.
-   *
-   * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and `suffix` describe the
-   * operation in the crash message.
-   */
-  #isCrashPoint(life: Life, what: string, path?: string, suffix: string = ''): boolean {
-    if (life.over) return true;
-    if (life.operationsLeft === undefined || !this.#world.isStorm) return false;
-    life.operationsLeft -= 1;
-    if (life.operationsLeft > 0) return false;
-    const where = path === undefined ? what : `${what} ${path}${suffix}`;
-    this.crash(this.#world.drawCrashKind(this.#faults), `before ${where}`);
-    return true;
-  }
-
-  #gatedDisk(life: Life): GatedDisk {
-    const { log, tamper } = this.#world;
-    return new GatedDisk(tamper.disk?.(this.#disk, this.#faults) ?? this.#disk, {
-      begin: (operation, path, bytes) => {
-        if (this.#isCrashPoint(life, operation, path)) return false;
-        const kind = this.onDisk?.(operation, path, bytes);
-        if (kind !== undefined) {
-          this.crash(kind, `before ${operation} ${path}`);
-          return false;
-        }
-        log.record('disk', this.name, bytes, () => `${operation} ${path} ${bytes === 0 ? '' : bytes}`);
-        return true;
-      },
-      complete: (operation, path, done) => {
-        if (this.#isCrashPoint(life, operation, path, ' is answered')) return;
-        this.stall.complete(path, () => this.enter(life, done));
-      },
-    });
-  }
-
-  #trace(life: Life): Tracer {
-    const { log } = this.#world;
-    return {
-      event: (name, data) => {
-        if (life.over || life.isFormer) return;
-        log.record('trace', this.name, name.length, () => `${name} ${JSON.stringify(data)}`);
-        // A refused snapshot indicates a bug, because the simulated network never truncates or corrupts frames.
-        if (name === 'snapshot-refused')
-          throw new Violation('snapshot transfer', `${this.name}: ${JSON.stringify(data)}`);
-        this.onTrace?.(name, data);
-        if (life.operationsLeft === undefined || !this.#world.isStorm) return;
-        if (this.#faults.chance(TRACE_CRASH_CHANCE)) this.crash(this.#world.drawCrashKind(this.#faults), `at ${name}`);
-      },
-    };
   }
 
   // ---- shutdown --------------------------------------------------------------------------------------------------

@@ -7,8 +7,8 @@
 import type { Entry, InitialState } from '@quorate/raft';
 import type { Store } from '@quorate/store';
 import type { Disk, Platform, Tracer } from '../../seams/index.js';
+import type { LogPosition } from '../../wal/batch-validator.js';
 import type { EntryRun } from '../../wal/entry-run.js';
-import type { LogPosition } from '../../wal/log.js';
 import { logBytes, recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';
 import type { Wal, WalOptions } from '../../wal/wal.js';

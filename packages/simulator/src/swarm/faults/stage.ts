@@ -1,5 +1,6 @@
 /** The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends or faults stop. */
-import type { Member, TraceListener } from '../../world/member.js';
+import type { TraceListener } from '../../world/devices/crash-points.js';
+import type { Member } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { CrashKind } from '../../world/resident.js';
 import type { World } from '../../world/world.js';

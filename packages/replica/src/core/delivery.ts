@@ -1,0 +1,69 @@
+/** Passes each message from a peer to the component that handles it. */
+import { type MemberId } from '@quorate/raft';
+import { type Raft } from '@quorate/raft/internal';
+import { type PeerMessage } from '../wire/index.js';
+import type { Checks } from './checks/checks.js';
+import type { Quarantine } from './checks/quarantine.js';
+import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
+import type { StoreDuties } from './maintenance/store-duties.js';
+import type { Departure } from './members/departure.js';
+import { DirectoryMarks } from './members/directory-marks.js';
+import type { Priorities } from './members/priorities.js';
+import { Outbox } from './outbox.js';
+import type { RequestRouter } from './requests/request-router.js';
+import type { Snapshots } from './snapshots/snapshots.js';
+import { Leaderless } from './timing/leaderless.js';
+
+export interface Recipients {
+  readonly raft: Raft;
+  readonly outbox: Outbox;
+  readonly router: RequestRouter;
+  readonly snapshots: Snapshots;
+  readonly storeDuties: StoreDuties;
+  readonly checks: Checks;
+  readonly quarantine: Quarantine;
+  readonly directories: DirectoryMarks;
+  readonly departure: Departure;
+  readonly priorities: Priorities;
+  readonly leaderless: Leaderless;
+}
+
+/** Throws a WireError if the message is invalid. */
+export function deliver(to: Recipients, from: MemberId, message: PeerMessage): void {
+  switch (message.kind) {
+    case 'raft':
+      refuseNonsense(message.message);
+      if (to.storeDuties.overdue.holds(message.message) || to.snapshots.excludes(message.message)) break;
+      if (to.quarantine.ignores(message.message)) break;
+      to.directories.received(message.message);
+      if (!to.departure.ignores(message.message)) to.raft.step(message.message);
+      if (message.message.type === 'heartbeat-response') to.outbox.spares.answered();
+      break;
+    case 'forward':
+      to.router.receive(from, message);
+      break;
+    case 'forward-reply':
+      to.leaderless.deaf.responded();
+      to.router.receiveReply(from, message);
+      break;
+    case 'snapshot-begin':
+    case 'snapshot-chunk':
+    case 'snapshot-ack':
+      if (message.kind === 'snapshot-begin') refuseNoSnapshot(message);
+      to.snapshots.receive(from, message);
+      break;
+    case 'priority-request':
+    case 'priority':
+      to.priorities.receive(from, message);
+      break;
+    case 'check-request':
+    case 'hash-request':
+    case 'hash':
+      to.checks.receive(from, message);
+      break;
+    case 'date-request':
+    case 'date':
+      to.storeDuties.dates.receive(from, message);
+      break;
+  }
+}

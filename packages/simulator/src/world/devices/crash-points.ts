@@ -1,0 +1,95 @@
+/** Crashes a member in the middle of its work: before a disk operation or a send, or at a trace event. */
+import { type MemoryDisk, type TraceEventName, type Tracer } from '@quorate/replica/internal';
+import { Violation } from '../../checks/violation.js';
+import { Life } from '../life.js';
+import type { Stream } from '../random.js';
+import type { CrashKind, Surroundings } from '../resident.js';
+import { GatedDisk } from './gated-disk.js';
+import { Stall } from './stall.js';
+
+/** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
+const TRACE_CRASH_CHANCE = 0.03;
+
+export type TraceListener = (name: TraceEventName, data: Readonly<Record<string, unknown>>) => void;
+
+interface CrashingMember {
+  readonly name: string;
+  readonly disk: MemoryDisk;
+  readonly stall: Stall;
+  readonly onTrace: TraceListener | undefined;
+  readonly onDisk: ((operation: string, path: string, bytes: number) => CrashKind | undefined) | undefined;
+  crash(kind: CrashKind, why: string): void;
+  enter(life: Life, run: () => void): void;
+}
+
+export class CrashPoints {
+  readonly #world: Surroundings;
+  readonly #member: CrashingMember;
+  readonly #faults: Stream;
+
+  constructor(world: Surroundings, member: CrashingMember, faults: Stream) {
+    this.#world = world;
+    this.#member = member;
+    this.#faults = faults;
+  }
+
+  /** Returns the number of operations after which a new process crashes, or undefined for no crash. */
+  draw(): number | undefined {
+    const { crashPointChance } = this.#world.scenario;
+    if (!this.#world.isStorm || !this.#world.isOn('crash-point')) return undefined;
+    return 1 + Math.floor((2 * this.#faults.fraction()) / crashPointChance);
+  }
+
+  /**
+   * Crashes the member if its planned crash is due. Call this before each disk or network operation.
+   *
+   * Returns true if the process has ended, in which case the caller must skip the operation. `what`, `path` and `suffix` describe the
+   * operation in the crash message.
+   */
+  isReached(life: Life, what: string, path?: string, suffix: string = ''): boolean {
+    if (life.over) return true;
+    if (life.operationsLeft === undefined || !this.#world.isStorm) return false;
+    life.operationsLeft -= 1;
+    if (life.operationsLeft > 0) return false;
+    const where = path === undefined ? what : `${what} ${path}${suffix}`;
+    this.#member.crash(this.#world.drawCrashKind(this.#faults), `before ${where}`);
+    return true;
+  }
+
+  gatedDisk(life: Life): GatedDisk {
+    const { log, tamper } = this.#world;
+    return new GatedDisk(tamper.disk?.(this.#member.disk, this.#faults) ?? this.#member.disk, {
+      begin: (operation, path, bytes) => {
+        if (this.isReached(life, operation, path)) return false;
+        const kind = this.#member.onDisk?.(operation, path, bytes);
+        if (kind !== undefined) {
+          this.#member.crash(kind, `before ${operation} ${path}`);
+          return false;
+        }
+        log.record('disk', this.#member.name, bytes, () => `${operation} ${path} ${bytes === 0 ? '' : bytes}`);
+        return true;
+      },
+      complete: (operation, path, done) => {
+        if (this.isReached(life, operation, path, ' is answered')) return;
+        this.#member.stall.complete(path, () => this.#member.enter(life, done));
+      },
+    });
+  }
+
+  tracer(life: Life): Tracer {
+    const { log } = this.#world;
+    return {
+      event: (name, data) => {
+        if (life.over || life.isFormer) return;
+        log.record('trace', this.#member.name, name.length, () => `${name} ${JSON.stringify(data)}`);
+        // A refused snapshot indicates a bug, because the simulated network never truncates or corrupts frames.
+        if (name === 'snapshot-refused')
+          throw new Violation('snapshot transfer', `${this.#member.name}: ${JSON.stringify(data)}`);
+        this.#member.onTrace?.(name, data);
+        if (life.operationsLeft === undefined || !this.#world.isStorm) return;
+        if (this.#faults.chance(TRACE_CRASH_CHANCE))
+          this.#member.crash(this.#world.drawCrashKind(this.#faults), `at ${name}`);
+      },
+    };
+  }
+}
