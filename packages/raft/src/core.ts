@@ -24,7 +24,7 @@ import type { Progress } from './tracking/progress.js';
 import { ReadQueue } from './tracking/read-queue.js';
 
 /** Members that ask for pre-votes while they suspect the leader are ordered by their logs, then by the lower rank. */
-export interface Claim {
+export interface Candidacy {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly rank: number;
@@ -37,7 +37,7 @@ export interface Suspicion {
   /** Ticks until this member asks for pre-votes. */
   waitTicks: number;
   /** The other member that this one backs, and the tick at which that ends. */
-  rival: (Claim & { readonly untilTick: number }) | undefined;
+  rival: (Candidacy & { readonly untilTick: number }) | undefined;
   /** The members that have granted this member's pre-vote. */
   readonly granted: Set<MemberId>;
 }

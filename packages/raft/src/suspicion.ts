@@ -12,7 +12,7 @@
  */
 import { type MemberId, NO_MEMBER, type VoteMessage, type VoteResponseMessage } from './common/types.js';
 import { voteResult } from './config/quorum.js';
-import type { Claim, Core, Suspicion } from './core.js';
+import type { Candidacy, Core, Suspicion } from './core.js';
 import { campaign, mayCampaign, requestVotes } from './election.js';
 
 /** Ticks for which a member backs a rival after the rival's last request. A rival asks at each of its own ticks, which may be late. */
@@ -77,7 +77,7 @@ function isAsking(core: Core, suspicion: Suspicion): boolean {
   return core.options.priority > 0 && core.campaignDelayTicks === 0 && mayCampaign(core);
 }
 
-function isBetter(one: Claim, other: Claim): boolean {
+function isBetter(one: Candidacy, other: Candidacy): boolean {
   if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
   return one.lastIndex === other.lastIndex ? one.rank < other.rank : one.lastIndex > other.lastIndex;
 }

@@ -15,7 +15,7 @@ import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { deadlineOf } from './deadline.js';
 import { follow } from './follow.js';
-import { isPassingSomeDay, persist } from './retry.js';
+import { isRetryable, persist } from './retry.js';
 import { acquire, HOLD, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
 /** The hold on the leadership of an election. */
@@ -70,7 +70,7 @@ export async function lead(store: BasicStore, name: string, work: LeaderWork, op
       const candidacy = { ...holdOptions, signal: ends.signal };
       const campaign = async (): Promise<Hold> =>
         (await acquire(store, name, candidacy, { value: as, joined: deadline.clear })).hold();
-      const leadership = await persist(store, ends.signal, campaign, isPassingSomeDay);
+      const leadership = await persist(store, ends.signal, campaign, isRetryable);
       if (leadership === undefined || (await leadOnce(store, leadership, run, ends.signal))) break;
     }
   } catch (error) {

@@ -43,7 +43,7 @@ export function isGap(error: unknown): boolean {
 }
 
 /** Whether the error is transient or reports a full store (`no-space`). Use this for background work that can wait indefinitely. */
-export function isPassingSomeDay(error: unknown): boolean {
+export function isRetryable(error: unknown): boolean {
   return isPassing(error) || (error instanceof StoreError && error.kind === 'no-space');
 }
 

@@ -17,7 +17,7 @@ const ATTEMPTS_MAX = 60;
 const ATTEMPT_PAUSE_MS = 500;
 
 /** The progress marker's contents. It records that the target has all of the source's changes up to `revision`. */
-export interface Mark {
+export interface MigrationMark {
   readonly sourceClusterId: string;
   readonly revision: number;
 }
@@ -35,7 +35,7 @@ export class Target {
   readonly #run: string = randomUUID();
   #step = 0;
 
-  private constructor(client: Client, mark: Mark, markRevision: number, isFilled: boolean) {
+  private constructor(client: Client, mark: MigrationMark, markRevision: number, isFilled: boolean) {
     this.client = client;
     this.sourceClusterId = mark.sourceClusterId;
     this.isFilled = isFilled;
@@ -53,7 +53,7 @@ export class Target {
     const sourceClusterId = String(sourceCluster);
     const found = await persistently(() => client.kv.get(MARK_KEY));
     if (found !== undefined) {
-      const mark = JSON.parse(found.value.toString()) as Mark;
+      const mark = JSON.parse(found.value.toString()) as MigrationMark;
       if (mark.sourceClusterId !== sourceClusterId) {
         throw new MigrationFailure(
           `the target is being filled from another cluster (${mark.sourceClusterId}); delete its key ${MARK_KEY} to abandon that migration`,

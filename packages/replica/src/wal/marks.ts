@@ -2,7 +2,7 @@
 
 export const MARK_SPACING_BYTES: number = 64 * 1024;
 
-interface Mark {
+interface LogMark {
   /** Index of the last log entry when this sample was taken. */
   readonly index: number;
   /** Total bytes written to the log when this sample was taken. */
@@ -11,13 +11,13 @@ interface Mark {
 
 export class LogMarks {
   /** Samples in ascending order of both log index and byte count. */
-  #marks: Mark[] = [];
+  #marks: LogMark[] = [];
   #bytes = 0;
 
   /** Records a write to the log. Takes the log's new last index and the size of the write. */
   add(index: number, bytes: number): void {
     // Drop the samples after `index`, because those entries have been overwritten.
-    while (this.#marks.length > 0 && (this.#marks.at(-1) as Mark).index > index) this.#marks.pop();
+    while (this.#marks.length > 0 && (this.#marks.at(-1) as LogMark).index > index) this.#marks.pop();
     this.#bytes += bytes;
     const last = this.#marks.at(-1);
     if (last === undefined || this.#bytes - last.bytes >= MARK_SPACING_BYTES) {
@@ -41,7 +41,7 @@ export class LogMarks {
     let high = this.#marks.length;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      if ((this.#marks[middle] as Mark).index <= index) low = middle + 1;
+      if ((this.#marks[middle] as LogMark).index <= index) low = middle + 1;
       else high = middle;
     }
     return low - 1;

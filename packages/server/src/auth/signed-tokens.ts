@@ -18,7 +18,13 @@ const NONCE_BYTES = 9;
 const KEY_BYTES = 32;
 
 /** Release 0.3.0 neither writes nor reads `clusterId`. Its tokens stay valid, so that its members can be upgraded one by one. */
-type Claims = readonly [user: string, passwordRevision: number, issuedMs: number, nonce: string, clusterId?: number];
+type TokenClaims = readonly [
+  user: string,
+  passwordRevision: number,
+  issuedMs: number,
+  nonce: string,
+  clusterId?: number,
+];
 
 export function newTokenKey(): Uint8Array {
   return randomBytes(KEY_BYTES);
@@ -47,7 +53,7 @@ export class SignedTokens {
 
   /** Issues a token for `user`, who must exist. */
   issue(auth: AuthState, user: string): string {
-    const claims: Claims = [
+    const claims: TokenClaims = [
       user,
       auth.users.get(user)?.passwordRevision ?? 0,
       this.#nowMs(),
@@ -88,7 +94,7 @@ export class SignedTokens {
       return undefined;
     const [user, passwordRevision, usedMs, , clusterId] = JSON.parse(
       Buffer.from(text, 'base64url').toString(),
-    ) as Claims;
+    ) as TokenClaims;
     if (clusterId !== undefined && clusterId !== this.#clusterId()) return undefined;
     const known = { user, passwordRevision, usedMs };
     this.#known.set(token, known, user);

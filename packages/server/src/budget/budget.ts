@@ -1,6 +1,6 @@
 /** Everything that a member holds for callers, over all protocols, and its limits (docs/internals/decisions/0038). */
 import { memoryThere } from '@quorate/replica/starting';
-import { Claim, type ClaimTerms, type Ledgers } from './claim.js';
+import { BudgetClaim, type ClaimTerms, type Ledgers } from './claim.js';
 import { Pool, type Who } from './pool.js';
 import { type Lobby, Seat } from './seat.js';
 import { Unread } from './unread.js';
@@ -173,7 +173,7 @@ export class Budget implements Ledgers {
     // The margin lets a route's own timeout come first.
     const lateMs = nowMs - receiveTimeoutMs - SWEEP_MS;
     for (const { holder } of [this.memory, this.#probes].flatMap((pool) => pool.waitingSince(lateMs))) {
-      if (holder instanceof Claim && holder.movedMs <= lateMs) holder.end(reason, 'late');
+      if (holder instanceof BudgetClaim && holder.movedMs <= lateMs) holder.end(reason, 'late');
     }
     this.unread.sweep(nowMs);
     this.#isSweepDue = false;

@@ -5,7 +5,7 @@ import type { Reader, Unread, Weight } from './unread.js';
 /** Why a claim ends early: there is no room for it, its request has not arrived in time, or its response stays unread. */
 export type Cause = 'full' | 'late' | 'unread';
 
-export interface Claimant {
+export interface BudgetClaimant {
   /** Ends the request, and frees what it holds. The claim is released already. */
   evict(reason: string, cause: Cause): void;
 }
@@ -33,12 +33,12 @@ export interface ClaimTerms {
 /** Bytes per millisecond below which a message falls behind its deadline. */
 const RATE_MIN = 1;
 
-export class Claim implements Holder, Reader {
+export class BudgetClaim implements Holder, Reader {
   /** Tells whether the response would be small, if it were built now. */
   isSmall: (() => boolean) | undefined = undefined;
   /** Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many. */
   isLive = false;
-  readonly #claimant: Claimant;
+  readonly #claimant: BudgetClaimant;
   readonly #terms: ClaimTerms;
   readonly #memory: Hold;
   #baseBytes: number;
@@ -48,7 +48,7 @@ export class Claim implements Holder, Reader {
   #reader: string | undefined = undefined;
   #unreadBytes = 0;
   #awaitsRoom = false;
-  #parent: Claim | undefined = undefined;
+  #parent: BudgetClaim | undefined = undefined;
   #parts = 0;
   /** Milliseconds by which progress has put off the deadline of the current message. */
   #earnedMs = 0;
@@ -56,19 +56,19 @@ export class Claim implements Holder, Reader {
   #isOver = false;
 
   /** Returns the reason instead if there is no room for `baseBytes`. */
-  static open(terms: ClaimTerms, baseBytes: number, claimant: Claimant): Claim | string {
-    const claim = new Claim(terms, baseBytes, claimant);
+  static open(terms: ClaimTerms, baseBytes: number, claimant: BudgetClaimant): BudgetClaim | string {
+    const claim = new BudgetClaim(terms, baseBytes, claimant);
     const refusal = terms.pool.resize(claim.#memory, baseBytes);
     if (refusal !== undefined) claim.release();
     else if (terms.isExpendable === true) claim.#show();
     return refusal ?? claim;
   }
 
-  static empty(terms: ClaimTerms, claimant: Claimant): Claim {
-    return new Claim(terms, 0, claimant);
+  static empty(terms: ClaimTerms, claimant: BudgetClaimant): BudgetClaim {
+    return new BudgetClaim(terms, 0, claimant);
   }
 
-  private constructor(terms: ClaimTerms, baseBytes: number, claimant: Claimant) {
+  private constructor(terms: ClaimTerms, baseBytes: number, claimant: BudgetClaimant) {
     this.#claimant = claimant;
     this.#terms = terms;
     this.#baseBytes = baseBytes;
@@ -170,11 +170,15 @@ export class Claim implements Holder, Reader {
   }
 
   /** Claims a lasting part of a stream, such as a watch, which can be refused or evicted alone. */
-  part(bytes: number, claimant: Claimant): Claim | string {
+  part(bytes: number, claimant: BudgetClaimant): BudgetClaim | string {
     const { ledgers, pool } = this.#terms;
     this.markForWatch();
     this.#countPart(1);
-    const part = Claim.open({ ledgers, pool, who: this.#who, isExpendable: true, isForWatch: true }, bytes, claimant);
+    const part = BudgetClaim.open(
+      { ledgers, pool, who: this.#who, isExpendable: true, isForWatch: true },
+      bytes,
+      claimant,
+    );
     if (typeof part === 'string') this.#countPart(-1);
     else part.#parent = this;
     return part;

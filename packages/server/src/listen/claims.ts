@@ -2,7 +2,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Budget, COSTS } from '../budget/budget.js';
-import { type Cause, Claim, type Claimant, type ClaimTerms } from '../budget/claim.js';
+import { BudgetClaim, type BudgetClaimant, type Cause, type ClaimTerms } from '../budget/claim.js';
 import type { Seat } from '../budget/seat.js';
 import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import { Peer } from './peer.js';
@@ -27,12 +27,12 @@ export function seatOf(socket: Socket): Seat | undefined {
 }
 
 /** Undefined for a request that no member's port has accepted, as at the web page inside an application. */
-export function claimOf(incoming: IncomingMessage): Claim | undefined {
+export function claimOf(incoming: IncomingMessage): BudgetClaim | undefined {
   return claims.get(incoming)?.claim;
 }
 
 /** Sets how the request tells its client of an eviction. Without a listener, the connection is closed. */
-export function onEviction(incoming: IncomingMessage, listener: Claimant['evict'] | undefined): void {
+export function onEviction(incoming: IncomingMessage, listener: BudgetClaimant['evict'] | undefined): void {
   const known = claims.get(incoming);
   if (known !== undefined) known.listener = listener;
 }
@@ -76,9 +76,9 @@ export function unreadBodyBytesMax({ headers, readableHighWaterMark }: IncomingM
   return Math.min(Number(headers['content-length'] ?? 0), bytesMax);
 }
 
-class HttpClaim implements Claimant {
-  claim: Claim | undefined;
-  listener: Claimant['evict'] | undefined;
+class HttpClaim implements BudgetClaimant {
+  claim: BudgetClaim | undefined;
+  listener: BudgetClaimant['evict'] | undefined;
   readonly #outgoing: ServerResponse;
 
   constructor(outgoing: ServerResponse) {
@@ -142,7 +142,7 @@ export class Claims {
 
   /** node:http keeps a request that was answered early, with all its headers, until the rest of its body has been read. */
   #claimLeftOver(socket: Socket, incoming: IncomingMessage): void {
-    const claim = Claim.empty(this.termsOf(socket, incoming), { evict: () => socket.destroy() });
+    const claim = BudgetClaim.empty(this.termsOf(socket, incoming), { evict: () => socket.destroy() });
     const release = (): void => {
       socket.off('close', release);
       claim.release();
@@ -157,10 +157,10 @@ export class Claims {
     socket: Socket,
     request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>,
     bytes: number,
-    claimant: Claimant,
-  ): Claim | string {
+    claimant: BudgetClaimant,
+  ): BudgetClaim | string {
     const terms = this.termsOf(socket, request);
-    return seatOf(socket)?.use(terms) ?? Claim.open(terms, bytes, claimant);
+    return seatOf(socket)?.use(terms) ?? BudgetClaim.open(terms, bytes, claimant);
   }
 
   termsOf(socket: Socket, request: Pick<IncomingMessage, 'method' | 'url' | 'headers'>): ClaimTerms {

@@ -2,7 +2,7 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { turns } from '@quorate/grpc';
-import type { Claim } from '../budget/claim.js';
+import type { BudgetClaim } from '../budget/claim.js';
 import { claimOf, endCharged, onEviction } from './claims.js';
 import type { Deadline } from './deadlines.js';
 import { GatheredBytes } from './gathered-bytes.js';
@@ -39,7 +39,7 @@ export interface Exchange extends Deadline {
   readonly startedAtMs: number;
   /** The request, once it has arrived whole. */
   readonly request: HttpRequest | undefined;
-  readonly claim: Claim | undefined;
+  readonly claim: BudgetClaim | undefined;
   start(): void;
   /** Rejects the request with the given response, without calling the API. */
   refuse(response: HttpResponse): void;
@@ -55,7 +55,7 @@ export class NodeExchange implements Exchange {
   readonly method: string;
   readonly path: string;
   readonly isWrite: boolean;
-  readonly claim: Claim | undefined;
+  readonly claim: BudgetClaim | undefined;
   readonly #owner: ExchangeOwner;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
@@ -207,7 +207,7 @@ export class NodeExchange implements Exchange {
 export function ask(
   owner: ExchangeOwner,
   request: HttpRequest,
-  claim: Claim | undefined,
+  claim: BudgetClaim | undefined,
   respond: (response: HttpResponse) => void,
 ): void {
   const unpin = claim?.pin();
@@ -231,7 +231,7 @@ export function ask(
 }
 
 /** Builds, sends and charges a large response in one step, so that the next one sees how much room is left. */
-function whenRoom(claim: Claim | undefined, send: () => void): void {
+function whenRoom(claim: BudgetClaim | undefined, send: () => void): void {
   // The line for a turn holds a request whose client has left, but the line for room forgets it.
   const unpin = claim?.pin();
   turns.run(() => {

@@ -6,7 +6,7 @@
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { Claim } from '../budget/claim.js';
+import { BudgetClaim } from '../budget/claim.js';
 import { type Claims, fieldBytesOf } from './claims.js';
 import { busy } from './responses.js';
 
@@ -64,7 +64,7 @@ class Head {
   readonly #socket: Socket;
   readonly #claims: Claims;
   readonly #isBusy: () => boolean;
-  #claim: Claim | undefined;
+  #claim: BudgetClaim | undefined;
   #bytes = 0;
 
   constructor(socket: Socket, claims: Claims, isBusy: () => boolean) {
@@ -78,7 +78,7 @@ class Head {
   add(fields: readonly string[], url: string): boolean {
     if (this.#socket.destroyed) return false;
     if (this.#claim === undefined) {
-      this.#claim = Claim.empty(this.#claims.termsOf(this.#socket, { url, headers: {} }), this);
+      this.#claim = BudgetClaim.empty(this.#claims.termsOf(this.#socket, { url, headers: {} }), this);
       this.#claim.enter('waiting');
     }
     this.#bytes += fieldBytesOf(fields) + url.length;

@@ -4,7 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { Claim } from '../budget/claim.js';
+import { BudgetClaim } from '../budget/claim.js';
 import { type Claims, headBytesOf, unreadBodyBytesMax } from './claims.js';
 import { LINGER_MS } from './exchange.js';
 import { dropLaterRequests } from './heads.js';
@@ -22,7 +22,7 @@ interface Pipeline {
   isBusy: boolean;
   readonly waiting: Waiting[];
   /** The claim for the headers and bodies of the requests that wait, which node:http keeps too. */
-  claim: Claim | undefined;
+  claim: BudgetClaim | undefined;
   /** Ends the claim. An eviction does not, because the requests stay until the socket has closed. */
   release: () => void;
   bytes: number;
@@ -67,7 +67,7 @@ export class Pipelines {
     const { socket } = incoming;
     if (socket.destroyed) return false;
     if (pipeline.claim === undefined) {
-      const claim = Claim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
+      const claim = BudgetClaim.empty(this.#claims.termsOf(socket, incoming), { evict: () => socket.destroy() });
       const unpin = claim.pin();
       claim.enter('standing');
       pipeline.claim = claim;

@@ -6,7 +6,7 @@
 
 import type { Socket } from 'node:net';
 import { COSTS } from '../budget/budget.js';
-import type { Claim } from '../budget/claim.js';
+import type { BudgetClaim } from '../budget/claim.js';
 import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import onDemand from '../common/on-demand.cjs';
 import { type Claims, seatOf } from './claims.js';
@@ -37,7 +37,7 @@ export class PlainConnection {
   #fields: PlainFields | undefined;
   #underWay: PlainExchange | undefined;
   /** The claim of the request under way. */
-  #claim: Claim | undefined;
+  #claim: BudgetClaim | undefined;
   /** Whether data arrived while a request was under way. */
   #isPipelined = false;
   #isHalfClosed = false;
@@ -205,10 +205,15 @@ class PlainExchange implements Exchange {
   readonly #owner: ExchangeOwner;
   readonly #connection: PlainConnection;
   readonly request: PlainRequest;
-  readonly claim: Claim | undefined;
+  readonly claim: BudgetClaim | undefined;
   #answered = false;
 
-  constructor(owner: ExchangeOwner, connection: PlainConnection, request: PlainRequest, claim: Claim | undefined) {
+  constructor(
+    owner: ExchangeOwner,
+    connection: PlainConnection,
+    request: PlainRequest,
+    claim: BudgetClaim | undefined,
+  ) {
     this.#owner = owner;
     this.claim = claim;
     this.#connection = connection;

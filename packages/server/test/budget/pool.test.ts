@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Budget, bytesOfHeap } from '../../src/budget/budget.js';
-import { Claim } from '../../src/budget/claim.js';
+import { BudgetClaim } from '../../src/budget/claim.js';
 import { type Hold, Pool, STALLED_MS, type State, type Who } from '../../src/budget/pool.js';
 
 /** Suffix of a name that asks for a watch. */
@@ -112,7 +112,9 @@ test('a full budget is reported once for many refusals', () => {
     bytesMax: 10,
     onFull: (reason) => reasons.push(reason),
   });
-  const refusals = [11, 12].map((bytes) => Claim.open(budget.termsOf({ host: 'a' }), bytes, { evict: assert.fail }));
+  const refusals = [11, 12].map((bytes) =>
+    BudgetClaim.open(budget.termsOf({ host: 'a' }), bytes, { evict: assert.fail }),
+  );
   assert.deepEqual(reasons, refusals.slice(1));
 });
 

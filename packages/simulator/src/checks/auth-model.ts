@@ -52,7 +52,7 @@ export interface AnsweredRead {
   readonly knownIndex: number;
 }
 
-interface Mark {
+interface AuthAtIndex {
   readonly grants: Grants;
   readonly revision: number;
   readonly authRevision: number;
@@ -66,7 +66,7 @@ export class AuthModel {
   readonly #roles = new Map<string, Permission[]>();
   readonly #waiting = new Map<number, Entry>();
   /** The model's revisions after each entry, by log index. */
-  readonly #marks: (Mark | undefined)[] = [];
+  readonly #marks: (AuthAtIndex | undefined)[] = [];
   /** Answered reads that wait for the model to reach their index. */
   readonly #reads: AnsweredRead[] = [];
   #grants: Grants;

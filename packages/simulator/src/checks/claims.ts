@@ -48,7 +48,7 @@ export interface Seen {
   readonly matches: Map<MemberId, number>;
 }
 
-export class Claims {
+export class MemberClaims {
   readonly #disks: DurableLogs;
   readonly #seen = new Map<MemberId, Seen>();
   /** Each member's term when its process last ended. The term on its disk may be lower. */

@@ -27,7 +27,7 @@ import {
 } from '@quorate/raft';
 import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica/internal';
 import { decodeCommand, type Platform } from '@quorate/store';
-import { Claims, type Seen } from './claims.js';
+import { MemberClaims, type Seen } from './claims.js';
 import { require, violated } from './violation.js';
 
 /** A committed entry, as recorded when it was first applied by any member. */
@@ -83,7 +83,7 @@ export class ClusterRules {
   readonly #unsure = new Set<MemberId>();
   #lastDecided = 0;
   #lastConfig = 0;
-  readonly claims: Claims;
+  readonly claims: MemberClaims;
   /** Set by a test that has damaged a member's memory. */
   mayDiffer = false;
   /** Called once per committed entry, when it is first applied by any member. Calls are usually, but not always, in log order. */
@@ -93,7 +93,7 @@ export class ClusterRules {
 
   constructor(platform: Platform) {
     this.#platform = platform;
-    this.claims = new Claims({
+    this.claims = new MemberClaims({
       hasEntry: (id, index, term) => this.#hasEntry(id, index, term),
       termOf: (id) => this.#promised.get(id)?.term ?? 0,
     });

@@ -33,7 +33,7 @@ import { require } from './violation.js';
 const RULE = 'model';
 
 /** A cheaply comparable summary of the state after a log entry is applied. */
-interface Mark {
+interface StoreAtIndex {
   readonly revision: number;
   readonly compactRevision: number;
   readonly timeMs: number;
@@ -70,7 +70,7 @@ export class Oracle {
   /** All watch events that the model has produced, in order. */
   readonly #events: ModelEvent[] = [];
   /** Summaries of the model's state, keyed by log index (starting at 1). */
-  readonly #marks: (Mark | undefined)[] = [];
+  readonly #marks: (StoreAtIndex | undefined)[] = [];
   readonly #waiting = new Map<number, Entry>();
   readonly #reads: RangeRead[] = [];
   readonly #firstIndexes = new WeakMap<Store, number>();
@@ -140,7 +140,7 @@ export class Oracle {
       timeMs === mark.timeMs &&
       leases === mark.leases;
     require(isSame, RULE, () => {
-      const found: Mark = { revision, compactRevision, timeMs, leases };
+      const found: StoreAtIndex = { revision, compactRevision, timeMs, leases };
       return `member ${id} is at ${tell(found)} after entry ${position.index}, the model at ${tell(mark)}`;
     });
   }

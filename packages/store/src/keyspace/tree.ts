@@ -31,7 +31,7 @@ export const NODE_ITEMS_MIN = 16;
 const NODE_ITEMS_LOADED = 56;
 
 /** A deletion that is recorded for a whole subtree (lazy-deletion.ts). */
-export interface Mark {
+export interface DeletionMark {
   /** Pushes the deletion down one level. In a leaf, it writes the tombstones. In an inner node, it records the deletion on the children. */
   open(): void;
   /** The node as it was before this deletion was recorded on it. That earlier node may have a pending deletion of its own. */
@@ -52,7 +52,7 @@ export class Node {
   /** The newest version of each key in a leaf. Empty in an inner node. */
   versions: Version[];
   /** A deletion that has not been applied to this subtree yet. If this field is set, call opened() on the node before reading it. */
-  mark: Mark | undefined;
+  mark: DeletionMark | undefined;
 
   constructor(
     edition: number,
@@ -60,7 +60,7 @@ export class Node {
     separators: Key[],
     children: Node[] | undefined,
     versions: Version[],
-    mark?: Mark,
+    mark?: DeletionMark,
   ) {
     this.edition = edition;
     this.live = live;

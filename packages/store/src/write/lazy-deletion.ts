@@ -31,7 +31,7 @@
 import { endOf, isBeforeEnd } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { ManyChanges } from '../keyspace/revision-index.js';
-import { childIndex, lowerBound, type Mark, Node, opened, rank } from '../keyspace/tree.js';
+import { childIndex, type DeletionMark, lowerBound, Node, opened, rank } from '../keyspace/tree.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import { DELETE_WORK_BYTES } from '../model/options.js';
 import { countBelow } from '../model/search.js';
@@ -122,7 +122,7 @@ export class LazyDeletion implements ManyChanges {
   /** Returns a replacement for `source` in which the slice's keys are marked as deleted, and adds its Part to `siblings`. */
   #marked(source: Node, edition: number, { from, to, skipped }: Slice, siblings: Part[]): Node {
     const { live, separators, children, versions } = source;
-    const mark: Mark = { source, open: () => this.#open(part, node, opened(source)) };
+    const mark: DeletionMark = { source, open: () => this.#open(part, node, opened(source)) };
     const node = new Node(edition, live - (to - from), separators, children, versions, mark);
     const part: Part = { from, to, skipped, node, parts: [] };
     siblings.push(part);

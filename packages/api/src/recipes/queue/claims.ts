@@ -8,7 +8,7 @@ import { Memory } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
-import { isPassing, isPassingSomeDay, persist, warn } from '../retry.js';
+import { isPassing, isRetryable, persist, warn } from '../retry.js';
 import { newToken } from './adding.js';
 import { Effects } from './completion.js';
 import {
@@ -157,7 +157,7 @@ export class Claims {
         this.#warn('does not keep a finished job', error);
         return keeping(undefined, lease);
       });
-    const mayPass = mayNeedSpace ? isPassing : isPassingSomeDay;
+    const mayPass = mayNeedSpace ? isPassing : isRetryable;
     const written = await this.#recording(claim, () => this.#remembering([done], write), mayPass);
     const [inner] = written?.results ?? [];
     if (inner?.kind !== 'txn') return written === undefined;
@@ -230,7 +230,7 @@ export class Claims {
   persist<Result>(
     signal: AbortSignal,
     write: () => Promise<Result>,
-    mayPass: (error: unknown) => boolean = isPassingSomeDay,
+    mayPass: (error: unknown) => boolean = isRetryable,
   ): Promise<Result | undefined> {
     return persist(this.#store, signal, write, (error) => {
       if (!mayPass(error)) return false;

@@ -5,7 +5,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op } from '../../store/operations.js';
 import { commit, leasesOf } from '../reserve.js';
-import { isPassingSomeDay, persist } from '../retry.js';
+import { isRetryable, persist } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
 /** Milliseconds for which a dead process is still shown. Most schedules are idle for hours, so their renewals should be rare. */
@@ -27,7 +27,7 @@ export async function show(
       op.put(`${keys.processes}${lease.id.toString(16)}`, value, { lease: lease.id }),
       op.put(keys.settings, JSON.stringify({ ...settings, since })),
     ];
-    await persist(store, held, () => commit(store, [], puts, [], { signal: held }), isPassingSomeDay);
+    await persist(store, held, () => commit(store, [], puts, [], { signal: held }), isRetryable);
     await new Promise<void>((resolve) => void onAbort(held, resolve));
   };
   while (!signal.aborted) await withLease(store, SHOWN_MS, signal, during);
@@ -43,7 +43,7 @@ export async function withLease(
   signal: AbortSignal,
   use: (lease: Lease, held: AbortSignal) => Promise<void>,
 ): Promise<void> {
-  const lease = await persist(store, signal, () => leasesOf(store).unused({ ttlMs, signal }), isPassingSomeDay);
+  const lease = await persist(store, signal, () => leasesOf(store).unused({ ttlMs, signal }), isRetryable);
   if (lease === undefined) return;
   const held = linked(signal, lease.signal);
   try {

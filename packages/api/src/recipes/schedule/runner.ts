@@ -12,7 +12,7 @@ import { type Change, idOf } from '../follow.js';
 import { messageWithCauses } from '../messages.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
-import { isPassingSomeDay, persist } from '../retry.js';
+import { isRetryable, persist } from '../retry.js';
 import type { Miss } from './misses.js';
 import type { Run } from './options.js';
 import { isLastWrong } from './plan.js';
@@ -40,7 +40,7 @@ export interface Participant {
 /** A run that is to start, or to be repeated. */
 export type Wanted = Pick<BegunRun, 'plannedAt' | 'triggered'> & Partial<Pick<BegunRun, 'attempt' | 'counted'>>;
 
-interface Claim {
+interface ClaimedRun {
   readonly key: string;
   readonly revision: number;
   readonly lease: Lease;
@@ -57,7 +57,7 @@ function runsWith(newest: EndedRun, { runs }: ScheduleState): string {
 
 export class Runner {
   readonly #participant: Participant;
-  #claim: Claim | undefined;
+  #claim: ClaimedRun | undefined;
 
   constructor(participant: Participant) {
     this.#participant = participant;
@@ -98,7 +98,12 @@ export class Runner {
   }
 
   /** Takes the lock and marks the run as begun, in one transaction. */
-  async #take(state: ScheduleState, wanted: Wanted, lease: Lease, signal: AbortSignal): Promise<Claim | undefined> {
+  async #take(
+    state: ScheduleState,
+    wanted: Wanted,
+    lease: Lease,
+    signal: AbortSignal,
+  ): Promise<ClaimedRun | undefined> {
     const { store, keys, stopping, interrupted } = this.#participant;
     const key = `${keys.lock}/${lease.id.toString(16)}`;
     const begun: BegunRun = {
@@ -115,7 +120,7 @@ export class Runner {
     if (begun.triggered && begun.attempt === 1) writes.push(op.delete(keys.trigger));
     // The failure branch finds the key of an earlier try whose response was lost.
     const take = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [op.get(key)], { signal });
-    const result = await persist(store, signal, take, isPassingSomeDay);
+    const result = await persist(store, signal, take, isRetryable);
     // The transaction may have been applied although its process was told to stop.
     if (result === undefined && stopping.aborted) await this.#excuse(begun);
     const revision = result?.succeeded === true ? result.revision : firstOf(result?.results[0])?.createRevision;
@@ -123,7 +128,7 @@ export class Runner {
     return { key, revision, lease, begun, state, ends: linked(lease.signal, interrupted) };
   }
 
-  async #attempt(claim: Claim): Promise<void> {
+  async #attempt(claim: ClaimedRun): Promise<void> {
     const { store, keys, work, onError, stopping, interrupted } = this.#participant;
     const { key, revision, begun } = claim;
     const { signal } = claim.ends;
@@ -188,7 +193,11 @@ export class Runner {
    * even if another process repeats it by now: a function that blocks its process for longer than `ttlMs` would otherwise run again and
    * again.
    */
-  async #record(claim: Claim, result: Pick<EndedRun, 'durationMs' | 'error'>, isComplete: boolean): Promise<boolean> {
+  async #record(
+    claim: ClaimedRun,
+    result: Pick<EndedRun, 'durationMs' | 'error'>,
+    isComplete: boolean,
+  ): Promise<boolean> {
     const { keys, interrupted } = this.#participant;
     const { key, revision, begun, state } = claim;
     const runs = runsWith({ ...startedOf(begun), ...result }, state);
@@ -213,7 +222,7 @@ export class Runner {
     const { store, keys } = this.#participant;
     // The failure branch finds the record of an earlier try whose response was lost.
     const write = (): ReturnType<typeof commit> => commit(store, conditions, writes, [op.get(keys.runs)]);
-    const done = await persist(store, signal, write, isPassingSomeDay);
+    const done = await persist(store, signal, write, isRetryable);
     const stored = firstOf(done?.results[0]);
     return done?.succeeded === true || (stored !== undefined && textOf(stored.value) === runs);
   }
@@ -224,7 +233,7 @@ export class Runner {
     const runs = runsWith({ ...startedOf(begun), error: CRASHED }, state);
     const writes = this.#ending(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
-    if ((await persist(store, signal, record, isPassingSomeDay))?.succeeded !== true) return;
+    if ((await persist(store, signal, record, isRetryable))?.succeeded !== true) return;
     onError(new Error(`${CRASHED}; ${name} gives the run up after ${begun.attempt} attempts`));
   }
 

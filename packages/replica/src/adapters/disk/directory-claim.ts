@@ -14,7 +14,7 @@ import { join } from 'node:path';
 import { isHeldByKernel } from '../system/kernel-lock.js';
 import { operatingSystem } from '../system/operating-system.js';
 
-export interface Claim {
+export interface DirectoryClaim {
   readonly pid: number;
   /** Start time of the process, from /proc; '' on systems without /proc. */
   readonly startTime: string;
@@ -47,7 +47,7 @@ export function isClaim(name: string): boolean {
   return CLAIM_NAME.test(name.replace(/\.(?:held|taken)$/, ''));
 }
 
-export function ownClaim(folder: string, isHeld: boolean): Claim {
+export function ownClaim(folder: string, isHeld: boolean): DirectoryClaim {
   const { pid } = process;
   return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
 }
@@ -66,9 +66,9 @@ export function takenIn(folder: string): readonly string[] {
  * Reads a lock file. If its content is incomplete, for example after a power loss, takes the process id from the file name instead. File
  * names from version 0.1.0 also contain the process's start time.
  */
-export function readClaim(folder: string, name: string, own: Claim): Claim {
+export function readClaim(folder: string, name: string, own: DirectoryClaim): DirectoryClaim {
   try {
-    const found = JSON.parse(readFileSync(join(folder, name), 'utf8')) as Partial<Claim>;
+    const found = JSON.parse(readFileSync(join(folder, name), 'utf8')) as Partial<DirectoryClaim>;
     const { pid, startTime, boot } = found;
     if (typeof pid === 'number' && typeof startTime === 'string' && typeof boot === 'string') {
       return { ...found, pid, startTime, boot };
@@ -90,7 +90,11 @@ export function readClaim(folder: string, name: string, own: Claim): Claim {
  */
 export type ClaimState = 'alive' | 'dead' | 'unknown';
 
-export async function stateOf(folder: string, name: string, own: Claim): Promise<{ state: ClaimState; claim: Claim }> {
+export async function stateOf(
+  folder: string,
+  name: string,
+  own: DirectoryClaim,
+): Promise<{ state: ClaimState; claim: DirectoryClaim }> {
   const isHeld = await isHeldByKernel(folder, `${name}${HELD_SUFFIX}`);
   const claim = readClaim(folder, name, own);
   if (isHeld) return { state: 'alive', claim };
@@ -113,14 +117,14 @@ function isWithdrawn(folder: string, name: string): boolean {
  * Classifies the owner of a lock file whose kernel lock is not held on this machine. Returns `dead` if the owner has certainly ended, and
  * `unknown` if the owner may be running elsewhere.
  */
-function stateByLock(claim: Claim, own: Claim): ClaimState {
+function stateByLock(claim: DirectoryClaim, own: DirectoryClaim): ClaimState {
   const isSameKernel = claim.boot === own.boot && (own.boot !== '' || claim.host === own.host);
   const isLocalToBoth = claim.isLocal === true && own.isLocal === true;
   return claim.isHeld === true && (isSameKernel || isLocalToBoth) ? 'dead' : 'unknown';
 }
 
 /** Uses the process id to check whether a lock file's owner is alive. Needed for version 0.1.0, which took no kernel locks. */
-function stateByProcess(claim: Claim, own: Claim): ClaimState {
+function stateByProcess(claim: DirectoryClaim, own: DirectoryClaim): ClaimState {
   if (claim.boot !== '' && claim.boot !== own.boot) return own.isLocal === true ? 'dead' : 'unknown';
   if (isRunning(claim)) return 'alive';
   // No process has this id here, but the lock file's owner may be running in another container. Containers exist only on systems with
@@ -147,7 +151,7 @@ function isLocal(folder: string): boolean {
   }
 }
 
-function isRunning(claim: Claim): boolean {
+function isRunning(claim: DirectoryClaim): boolean {
   try {
     process.kill(claim.pid, 0);
   } catch (error) {

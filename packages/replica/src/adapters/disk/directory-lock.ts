@@ -21,7 +21,15 @@ import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
 import { operatingSystem } from '../system/operating-system.js';
 import { later } from '../system/timers.js';
 import { WakefulClock } from '../system/wakeful-clock.js';
-import { type Claim, claimsIn, HELD_SUFFIX, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
+import {
+  claimsIn,
+  type DirectoryClaim,
+  HELD_SUFFIX,
+  ownClaim,
+  readClaim,
+  removeClaim,
+  stateOf,
+} from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
 import { toDiskError } from './to-disk-error.js';
 
@@ -88,7 +96,7 @@ export async function lockDirectory(root: string, options: LockOptions = {}): Pr
 class ClaimedDirectory implements DirectoryLock {
   readonly #folder: string;
   readonly #name: string;
-  readonly #claim: Claim;
+  readonly #claim: DirectoryClaim;
   readonly #lock: KernelLock | undefined;
   readonly #held: HeldDirectory;
   readonly #watcher: FSWatcher | undefined;
@@ -102,7 +110,7 @@ class ClaimedDirectory implements DirectoryLock {
   private constructor(
     folder: string,
     name: string,
-    claim: Claim,
+    claim: DirectoryClaim,
     lock: KernelLock | undefined,
     { lost = () => {}, stillMs = STILL_MS }: LockOptions,
   ) {
@@ -217,7 +225,7 @@ class ClaimedDirectory implements DirectoryLock {
 }
 
 /** Throws if a live process has one of the lock files. Returns those whose owners may be alive on another machine. */
-async function refuseLiving(folder: string, names: readonly string[], own: Claim): Promise<readonly string[]> {
+async function refuseLiving(folder: string, names: readonly string[], own: DirectoryClaim): Promise<readonly string[]> {
   const unknown: string[] = [];
   for (const name of names) {
     const { state, claim } = await stateOf(folder, name, own);
@@ -227,7 +235,12 @@ async function refuseLiving(folder: string, names: readonly string[], own: Claim
   return unknown;
 }
 
-function refusal(folder: string, { pid, startTime, host }: Claim, own: Claim, mayAttach: boolean): DirectoryInUse {
+function refusal(
+  folder: string,
+  { pid, startTime, host }: DirectoryClaim,
+  own: DirectoryClaim,
+  mayAttach: boolean,
+): DirectoryInUse {
   const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
   const where = host === undefined || host === own.host ? '' : ` on ${host}`;
   const detail = isThisProcess

@@ -8,7 +8,7 @@ import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { FINAL_TRAILER, type SentTicket } from '@quorate/proto/tickets';
 import type { LongAnswer } from '@quorate/store';
-import type { Claim } from '../../budget/claim.js';
+import type { BudgetClaim } from '../../budget/claim.js';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
 export interface RpcFailure {
@@ -45,7 +45,7 @@ export interface CallContext {
   /** Only gRPC carries a ticket, and only to the methods of TICKET_PATHS, which must pass it to the store. */
   readonly ticket?: SentTicket | undefined;
   /** The call's part of the budget. Undefined for callers that count as the member's owner. */
-  readonly claim?: Claim | undefined;
+  readonly claim?: BudgetClaim | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */

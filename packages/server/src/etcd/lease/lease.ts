@@ -17,7 +17,7 @@ import { randomLeaseId } from '@quorate/replica/serving';
 import type { LeaseId } from '@quorate/store';
 import { textOf } from '../../auth/callers.js';
 import { COSTS } from '../../budget/budget.js';
-import type { Claim } from '../../budget/claim.js';
+import type { BudgetClaim } from '../../budget/claim.js';
 import { etcdFailure, memberFailure, storeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import {
@@ -167,7 +167,7 @@ class KeepAlive {
   readonly #owner: EtcdOwner;
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
-  readonly #claim: Claim | undefined;
+  readonly #claim: BudgetClaim | undefined;
   /** Keeps the stream charged after its end, until its last renewal is decided. */
   readonly #unpin: (() => void) | undefined;
   /** Number of renewals in flight that are paid for. */

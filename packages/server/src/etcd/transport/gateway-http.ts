@@ -9,7 +9,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { ETCD_ERRORS, GRPC_CODES, httpStatusOf } from '@quorate/proto';
 import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
-import type { Cause, Claim } from '../../budget/claim.js';
+import type { BudgetClaim, Cause } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
 import { claimOf, endCharged, onEviction } from '../../listen/claims.js';
 import { GatheredBytes } from '../../listen/gathered-bytes.js';
@@ -39,7 +39,7 @@ export class HttpCall implements CallContext {
   requestBytes = 0;
   /** Whether a handler has got the call. */
   isServed = false;
-  readonly claim: Claim | undefined;
+  readonly claim: BudgetClaim | undefined;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
   readonly #timer: NodeJS.Timeout | undefined;

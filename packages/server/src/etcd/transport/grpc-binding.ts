@@ -2,7 +2,7 @@
 import { GrpcServer, type GrpcServerOptions, GrpcStatus, type StreamCall, type UnaryCall } from '@quorate/grpc';
 import { type Codec, type MessageInit, ProtoError, TooManyPartsError, Writer } from '@quorate/proto';
 import { readTicket, type SentTicket, TICKET_BYTES, TICKET_ENCODING, TICKET_PATHS } from '@quorate/proto/tickets';
-import { Claim } from '../../budget/claim.js';
+import { BudgetClaim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
   type CallContext,
@@ -112,9 +112,9 @@ function decoded<Message>(
   }
 }
 
-function claimOf(call: UnaryCall | StreamCall): Claim | undefined {
+function claimOf(call: UnaryCall | StreamCall): BudgetClaim | undefined {
   const { claim } = call as { readonly claim?: unknown };
-  return claim instanceof Claim ? claim : undefined;
+  return claim instanceof BudgetClaim ? claim : undefined;
 }
 
 class GrpcContext implements CallContext {
@@ -143,7 +143,7 @@ class GrpcContext implements CallContext {
     return this.#call.peer;
   }
 
-  get claim(): Claim | undefined {
+  get claim(): BudgetClaim | undefined {
     return claimOf(this.#call);
   }
 

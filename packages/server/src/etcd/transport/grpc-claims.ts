@@ -3,7 +3,7 @@ import type { Socket } from 'node:net';
 import type { Accountant, ClaimedHead } from '@quorate/grpc';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { type Budget, COSTS } from '../../budget/budget.js';
-import { Claim, type Claimant, type ClaimTerms } from '../../budget/claim.js';
+import { BudgetClaim, type BudgetClaimant, type ClaimTerms } from '../../budget/claim.js';
 import type { Seat } from '../../budget/seat.js';
 import { isForOperators, seatOf } from '../../listen/claims.js';
 import { Peer } from '../../listen/peer.js';
@@ -30,11 +30,11 @@ export class GrpcClaims implements Accountant {
     this.#terms = budget.termsOf({ host: this.#host, certificateName: this.#certificateName });
   }
 
-  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): Claim | string {
+  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: BudgetClaimant): BudgetClaim | string {
     const { isHttp, path, method } = head;
     const cost = isHttp ? COSTS.http2Bridge : method?.kind === 'unary' ? COSTS.grpcCall : COSTS.grpcStream;
     if (isHttp ? isForOperators(path) : path === HEALTH_CHECK) {
-      return Claim.open(this.#budget.probeTerms(this.#host), cost + headBytes, claimant);
+      return BudgetClaim.open(this.#budget.probeTerms(this.#host), cost + headBytes, claimant);
     }
     const authorization = head.metadata.get('token') ?? head.metadata.get('authorization');
     const bytes = cost + headBytes;
@@ -47,21 +47,21 @@ export class GrpcClaims implements Accountant {
       this.#authorization = authorization;
       this.#knownUntilMs = terms.who.isStranger ? 0 : nowMs + KNOWN_MS;
     }
-    return Claim.open(this.#terms, bytes, claimant);
+    return BudgetClaim.open(this.#terms, bytes, claimant);
   }
 
   /** Remembers the caller for the connection's buffers, but not its credentials. */
-  #claimOnce(terms: ClaimTerms, bytes: number, claimant: Claimant): Claim | string {
+  #claimOnce(terms: ClaimTerms, bytes: number, claimant: BudgetClaimant): BudgetClaim | string {
     this.#terms = { ...terms, identify: undefined };
     this.#knownUntilMs = 0;
-    return Claim.open(terms, bytes, claimant);
+    return BudgetClaim.open(terms, bytes, claimant);
   }
 
   trailersOf(isUnread: boolean): readonly (readonly [string, RefusalCode])[] {
     return [[REFUSAL_TRAILER, isUnread ? 'NoRoom' : 'Interrupted']];
   }
 
-  claimBuffer(claimant: Claimant): Claim {
-    return Claim.empty(this.#terms, claimant);
+  claimBuffer(claimant: BudgetClaimant): BudgetClaim {
+    return BudgetClaim.empty(this.#terms, claimant);
   }
 }

@@ -6,7 +6,7 @@
  */
 import type { ServerResponse } from 'node:http';
 import type { JsonPart } from '@quorate/proto';
-import type { Claim } from '../../budget/claim.js';
+import type { BudgetClaim } from '../../budget/claim.js';
 import { chargeUnread, claimOf } from '../../listen/claims.js';
 
 /** Most bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
@@ -16,7 +16,7 @@ export class JsonSender {
   /** Last time at which the client read data or had nothing left to read. Used to detect stalled clients. */
   #movedAtMs: number = performance.now();
   readonly #outgoing: ServerResponse;
-  readonly #claim: Claim | undefined;
+  readonly #claim: BudgetClaim | undefined;
   /** Milliseconds after which a response is dropped if the client stops reading. Undefined for watches. */
   readonly #unreadMs: number | undefined;
   /** Bytes of queued text, excluding values referenced in the store. */

@@ -13,7 +13,7 @@
  */
 import { GRPC_CODES, type WatchCreateRequest, type WatchRequest, WatchResponse } from '@quorate/proto';
 import { COSTS } from '../../budget/budget.js';
-import type { Claim } from '../../budget/claim.js';
+import type { BudgetClaim } from '../../budget/claim.js';
 import type { EtcdOwner, WatchTimes } from '../common/owner.js';
 import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, rangeEndOf, safeInteger } from '../common/translate.js';
@@ -46,11 +46,11 @@ export class WatchStream implements WatchOwner {
   readonly #call: CallContext | undefined;
   readonly #watches = new Map<number, SingleWatch>();
   /** The claim of each watch, by its id. */
-  readonly #claims = new Map<number, Claim>();
+  readonly #claims = new Map<number, BudgetClaim>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
   /** The claim for `#ended`. Without room, all those ids are released. */
-  #endedClaim: Claim | undefined;
+  #endedClaim: BudgetClaim | undefined;
   #nextId = 0;
   /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
   readonly #waiting = new Set<SingleWatch>();

@@ -37,7 +37,7 @@ export class SharedDirectory {
   readonly #schedule: Schedule;
   readonly #stillMs: number;
   readonly #renewMs: number;
-  readonly #claims = new Claims();
+  readonly #claims = new DirectoryClaims();
   #claimed = 0;
 
   constructor(schedule: Schedule, { electionTicks, tickMs, diskLatencyMinMs }: Scenario) {
@@ -77,7 +77,7 @@ export class SharedDirectory {
 }
 
 /** Tracks in memory which processes claim to own the directory. Each claim has a renewal counter that serves as a heartbeat. */
-class Claims implements ForeignClaims {
+class DirectoryClaims implements ForeignClaims {
   readonly #renewals = new Map<string, number>();
   readonly #taken = new Map<string, number>();
 

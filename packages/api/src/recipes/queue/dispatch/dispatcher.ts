@@ -10,7 +10,7 @@ import type { Applicant } from '../../../store/backend.js';
 import { BasicStore } from '../../../store/basic-store.js';
 import { op, when } from '../../../store/operations.js';
 import { commit } from '../../reserve.js';
-import { isGap, isPassingSomeDay, persist } from '../../retry.js';
+import { isGap, isRetryable, persist } from '../../retry.js';
 import { type KeyState, QueueKeys } from '../keys.js';
 import { Backlog, type Changes } from './backlog.js';
 import { Dealer } from './dealer.js';
@@ -129,6 +129,6 @@ export class Dispatcher {
     const deletions = marks.map(({ key, modRevision }) =>
       op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
     );
-    await persist(this.#store, this.ended, () => commit(this.#store, [], deletions), isPassingSomeDay);
+    await persist(this.#store, this.ended, () => commit(this.#store, [], deletions), isRetryable);
   }
 }

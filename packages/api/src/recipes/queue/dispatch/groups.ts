@@ -15,7 +15,7 @@ import type { KeyValue, Operation, RangeResult } from '../../../store/backend.js
 import { BasicStore } from '../../../store/basic-store.js';
 import { op, when } from '../../../store/operations.js';
 import { commit } from '../../reserve.js';
-import { isPassingSomeDay, persist } from '../../retry.js';
+import { isRetryable, persist } from '../../retry.js';
 import type { QueueKeys } from '../keys.js';
 import { afterFolder, PAGES_MAX, SORT_DEADLINE_MS } from './pages.js';
 
@@ -84,7 +84,7 @@ export class Groups {
         if (lines.add(line).size === BATCH_MAX) break;
       }
       hasLines ||= lines.size > 0;
-      await persist(store, signal, () => this.#advance([...lines]), isPassingSomeDay);
+      await persist(store, signal, () => this.#advance([...lines]), isRetryable);
       if (this.#scanFrom !== undefined || this.#isScanDue) continue;
       if (hasLines) this.#scanLater();
       hasLines = false;
