@@ -6,7 +6,7 @@ interface Scheduled {
 }
 
 export class Schedule {
-  /** A binary heap: the parent of i is at (i - 1) >> 1. */
+  /** A binary heap: only the first event is ever removed, so events need not track their index as the common Heap's items do. */
   readonly #heap: Scheduled[] = [];
   #nowMs = 0;
   #sequence = 0;

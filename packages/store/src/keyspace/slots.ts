@@ -7,7 +7,7 @@
  *
  * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
  */
-import { Heap } from '../bytes/heap.js';
+import { Heap } from '@quorate/common/heap';
 import type { Key, KeyRange } from '../model/types.js';
 import { Cursor, endOf } from './cursor.js';
 import { DIGITS_MAX, type FoundSlots, SlotFinder, slotNumber } from './found-slots.js';
@@ -71,8 +71,10 @@ interface Slot {
   isTaken: boolean;
   /** The order of the last write for a taken slot, and `number` for a free one. */
   priority: number;
-  position: number;
+  heapIndex: number;
 }
+
+const isBefore = (one: Slot, other: Slot): boolean => one.priority < other.priority;
 
 export class SlotIndex {
   /** The slots that have not changed since the build. They are older than those in #taken. */
@@ -81,8 +83,8 @@ export class SlotIndex {
   #foundAt = 0;
   /** All other taken slots, and all free slots below #unused. */
   readonly #slots = new Map<number, Slot>();
-  readonly #taken = new Heap<Slot>();
-  readonly #free = new Heap<Slot>();
+  readonly #taken = new Heap<Slot>(isBefore);
+  readonly #free = new Heap<Slot>(isBefore);
   #unused = 0;
   #writes = 0;
   /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
@@ -126,7 +128,7 @@ export class SlotIndex {
     this.#found.remove(number);
     const known = this.#slots.get(number);
     if (known !== undefined) (known.isTaken ? this.#taken : this.#free).remove(known);
-    const slot = { number, isTaken: true, priority: this.#writes++, position: 0 };
+    const slot = { number, isTaken: true, priority: this.#writes++, heapIndex: 0 };
     this.#slots.set(number, slot);
     this.#taken.add(slot);
   }

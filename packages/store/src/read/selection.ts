@@ -3,6 +3,7 @@
  *
  * Only N results are kept in memory, in a heap whose root is the result that sorts last. A new key replaces the root if it sorts earlier.
  * The work is split into small steps: each call either offers one key to the heap, or runs one step of the final sort.
+ * The heap is a typed array that is sorted in place, because the common Heap would need an object for each result.
  */
 import { compareBytes, unreachable } from '../bytes/bytes.js';
 import type { RecordReader } from '../keyspace/record.js';

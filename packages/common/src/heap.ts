@@ -1,25 +1,33 @@
 /** A binary min-heap whose items know their position, so that any item can be moved or removed in O(log n). */
 
 export interface HeapItem {
-  readonly priority: number;
   /** The item's index in the heap. Only the heap changes it. */
-  position: number;
+  heapIndex: number;
 }
 
 export class Heap<Item extends HeapItem> {
   readonly #items: Item[] = [];
+  readonly #isBefore: (one: Item, other: Item) => boolean;
+
+  constructor(isBefore: (one: Item, other: Item) => boolean) {
+    this.#isBefore = isBefore;
+  }
 
   get size(): number {
     return this.#items.length;
   }
 
-  /** The item with the lowest priority. */
+  /** All items, in the heap's order: each item comes after its parent. */
+  get items(): readonly Item[] {
+    return this.#items;
+  }
+
   get first(): Item | undefined {
     return this.#items[0];
   }
 
   add(item: Item): void {
-    item.position = this.#items.length;
+    item.heapIndex = this.#items.length;
     this.#items.push(item);
     this.#rise(item);
   }
@@ -33,43 +41,41 @@ export class Heap<Item extends HeapItem> {
   remove(item: Item): void {
     const last = this.#items.pop();
     if (last === undefined || last === item) return;
-    this.#items[item.position] = last;
-    last.position = item.position;
+    this.#items[item.heapIndex] = last;
+    last.heapIndex = item.heapIndex;
     this.update(last);
   }
 
   #rise(item: Item): void {
     const items = this.#items;
-    const { priority } = item;
-    let { position } = item;
+    let position = item.heapIndex;
     while (position > 0) {
       const above = (position - 1) >>> 1;
       const parent = items[above] as Item;
-      if (parent.priority <= priority) break;
+      if (!this.#isBefore(item, parent)) break;
       items[position] = parent;
-      parent.position = position;
+      parent.heapIndex = position;
       position = above;
     }
     items[position] = item;
-    item.position = position;
+    item.heapIndex = position;
   }
 
   #sink(item: Item): void {
     const items = this.#items;
-    const { priority } = item;
-    let { position } = item;
+    let position = item.heapIndex;
     for (;;) {
       let below = 2 * position + 1;
       if (below >= items.length) break;
       const right = items[below + 1];
-      if (right !== undefined && right.priority < (items[below] as Item).priority) below++;
+      if (right !== undefined && this.#isBefore(right, items[below] as Item)) below++;
       const child = items[below] as Item;
-      if (child.priority >= priority) break;
+      if (!this.#isBefore(child, item)) break;
       items[position] = child;
-      child.position = position;
+      child.heapIndex = position;
       position = below;
     }
     items[position] = item;
-    item.position = position;
+    item.heapIndex = position;
   }
 }
