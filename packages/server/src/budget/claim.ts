@@ -1,4 +1,5 @@
 /** The part of the budget that one request, stream or watch holds. Its transport reports what it keeps, and ends it when told to. */
+import { assert } from '@quorate/common/assert';
 import type { Hold, Holder, Pool, State, Who } from './pool.js';
 import type { Reader, Unread, Weight } from './unread.js';
 
@@ -186,6 +187,7 @@ export class BudgetClaim implements Holder, Reader {
 
   #countPart(change: number): void {
     this.#parts += change;
+    assert(this.#parts >= 0, '[G1] each part of a stream is released once');
     if (this.#state === 'standing') this.#show();
   }
 

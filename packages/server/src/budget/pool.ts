@@ -4,6 +4,7 @@
  *
  * The watches of a caller have an account of their own, because they last while its requests pass. They give way only to other watches.
  */
+import { assertionFailed } from '@quorate/common/assert';
 
 /** A caller, as far as it is proven. */
 export interface Who {
@@ -60,6 +61,14 @@ class Account {
   constructor(who: Who, isForWatches: boolean) {
     this.who = who;
     this.isForWatches = isForWatches;
+  }
+
+  /** Call this after the hold's amount has been taken back. */
+  removeHold(): void {
+    this.holds -= 1;
+    if (this.holds < 0 || (this.holds === 0 && Math.abs(this.used) >= 1)) {
+      assertionFailed(`[G1] an account with ${this.holds} holds uses ${this.used}`);
+    }
   }
 }
 
@@ -122,7 +131,7 @@ export class Pool {
   release(hold: Hold): void {
     if (hold.account === undefined) return;
     this.#add(hold, -hold.amount);
-    hold.account.holds -= 1;
+    hold.account.removeHold();
     hold.account = undefined;
     hold.enter('working');
   }
@@ -132,7 +141,7 @@ export class Pool {
     const { amount, account } = hold;
     if (account === undefined || (account.who.name === who.name && account.isForWatches === isForWatches)) return;
     this.#add(hold, -amount);
-    account.holds -= 1;
+    account.removeHold();
     hold.account = this.#accountOf(who, isForWatches);
     hold.account.holds += 1;
     this.#add(hold, amount);

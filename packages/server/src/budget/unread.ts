@@ -4,6 +4,7 @@
  *
  * Responses that are likely to leave at once may exceed the share, so that slow connections do not hold up the caller's other ones.
  */
+import { assertionFailed } from '@quorate/common/assert';
 import { STALLED_MS } from './pool.js';
 
 /** What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any` response. */
@@ -37,7 +38,11 @@ interface Account {
 
 /** A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their number. */
 const TINY_BYTES = 2 * 1024;
-/** A response below this size is dropped on arrival only for a pile of its like, so that one long list costs no write its response. */
+/**
+ * Responses below this size are counted apart from larger ones. Suppose that a caller reads one huge list slowly, and writes a key
+ * meanwhile. The list alone puts the caller above its share, but dropping the write's response would hide the outcome and free almost
+ * nothing. A small response is therefore dropped on arrival only if the caller's small responses alone exceed twice its share.
+ */
 const LARGE_BYTES = 64 * 1024;
 
 const lesserOf = (bytes: number): number => (bytes < LARGE_BYTES ? bytes : 0);
@@ -107,6 +112,9 @@ export class Unread {
     this.used += more;
     if (bytes === 0) account.backlogs.delete(reader);
     else account.backlogs.set(reader, backlog);
+    if (account.backlogs.size === 0 && Math.abs(account.bytes) >= 1) {
+      assertionFailed(`[G1] an account without responses has ${account.bytes} unread bytes`);
+    }
     if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);
     else this.#accounts.set(name, account);
     // A stream that has lost its backlog may belong in a faster line now.

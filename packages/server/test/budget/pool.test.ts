@@ -40,7 +40,18 @@ function scene(headroom = 0) {
   return { pool, evicted, take, fill };
 }
 
-test('a lone caller gets everything, and gives half back to a second one, the newest first', () => {
+test('[G1] a hold that is moved and released twice gives its room back once', () => {
+  const { pool, take } = scene();
+  const hold = take('a', 30) as Hold;
+  take('b', 10);
+  pool.move(hold, whoIs('b'));
+  assert.equal(pool.used, 40);
+  pool.release(hold);
+  pool.release(hold);
+  assert.equal(pool.used, 10);
+});
+
+test('[G2] a lone caller gets everything, and gives half back to a second one, the newest first', () => {
   const { evicted, fill, take } = scene();
   const annas = fill('anna');
   assert.equal(annas.length, 10);
@@ -49,7 +60,7 @@ test('a lone caller gets everything, and gives half back to a second one, the ne
   assert.deepEqual(evicted, annas.slice(5).toReversed());
 });
 
-test('a small caller fits into the headroom, even if nothing can be evicted', () => {
+test('[G2] a small caller fits into the headroom, even if nothing can be evicted', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna', 'working');
   assert.equal(fill('bert').length, 2);
@@ -94,7 +105,7 @@ test('a few watches outlast bursts, whoever asks for room meanwhile', () => {
   }
 });
 
-test('watches that fill the pool give way only to other watches, and leave room for requests', () => {
+test('[G3] watches that fill the pool give way only to other watches, and leave room for requests', () => {
   const { evicted, fill } = scene(1 / 4);
   fill('anna watches');
   assert.equal(fill('bert watches').length, 5);

@@ -261,7 +261,7 @@ test("another caller's large share does not slow a stream of renewals", async (t
   for (const done of held) done({ ok: true, value: { kind: 'error', code: 'permission-denied' } });
 });
 
-test('a stream that loses its permission stays charged until its handler has ended', () => {
+test('[G4] a stream that loses its permission stays charged until its handler has ended', () => {
   let pins = 0;
   const pin = (): (() => void) => {
     pins += 1;

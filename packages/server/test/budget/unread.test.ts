@@ -29,7 +29,7 @@ for (const [kibibytes, callers] of [
   });
 }
 
-test('a long list costs no short response, and a pile costs no tiny one and none of another caller', async () => {
+test('[G5] a long list costs no short response, and a pile costs no tiny one and none of another caller', async () => {
   const unread = new Unread(1024 * KIB);
   respond(unread, 'lister', 8192 * KIB);
   for (let count = 0; count < 20; count += 1) respond(unread, 'lister', 50 * KIB);

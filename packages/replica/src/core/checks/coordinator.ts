@@ -14,8 +14,9 @@ import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';
 import { CopyGate } from './copy-gate.js';
+import { assertVerdict } from './invariants.js';
 import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
-import { judge } from './verdict.js';
+import { type Circumstances, judge } from './verdict.js';
 
 /** The member id of the alarm that a check raises. As in etcd, 0 says that the faulty member is unknown. */
 const UNKNOWN_MEMBER = 0;
@@ -200,12 +201,14 @@ export class Coordinator {
     });
     const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
     const previous = directory.check;
-    const { isUndecided, isResolved, ...verdict } = judge(witnesses, {
+    const circumstances: Circumstances = {
       leader: self,
       previous,
       isAlarmed: alarms.length > 0,
       isFilling: directory.list().some(({ promoteWhenCaughtUp }) => promoteWhenCaughtUp),
-    });
+    };
+    const { isUndecided, isResolved, ...verdict } = judge(witnesses, circumstances);
+    assertVerdict(verdict, witnesses, circumstances);
     const isEqual = verdict.result === 'equal';
     if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {
       const action = isResolved ? 'deactivate' : 'activate';

@@ -1,0 +1,27 @@
+/** Checks a verdict before the leader proposes it, because a wrong verdict could make a healthy member discard its state. */
+import { assert } from '@quorate/common/assert';
+import { majorityOf } from '@quorate/raft';
+import type { Circumstances, Verdict, Witness } from './verdict.js';
+
+export function assertVerdict(
+  { result, differing, stopped }: Pick<Verdict, 'result' | 'differing' | 'stopped'>,
+  witnesses: readonly Witness[],
+  { previous, isAlarmed }: Circumstances,
+): void {
+  const voters = witnesses.filter(({ isVoter }) => isVoter);
+  const quorum = majorityOf(voters.length);
+  assert(
+    result !== 'equal' || witnesses.every(({ hash }) => hash !== undefined),
+    '[V2] an equal check has the hash of every member',
+  );
+  for (const { id, hash } of witnesses) {
+    if (!differing.includes(id) || previous?.differing.includes(id) === true) continue;
+    const against = voters.filter((voter) => voter.hash !== undefined && voter.hash !== hash);
+    assert(against.length >= quorum, '[V2] only a majority finds that a member differs');
+  }
+  if (stopped === undefined || stopped === previous?.stopped) return;
+  assert(previous?.stopped === undefined, '[V3] at most one member is stopped');
+  assert(differing.includes(stopped) && !isAlarmed, '[V3] only a differing member is stopped, and not during an alarm');
+  const remaining = voters.filter(({ id, isUp }) => isUp && !differing.includes(id));
+  assert(remaining.length >= quorum, '[V3] a quorum runs without the stopped member');
+}
