@@ -2,7 +2,7 @@
  * Checks the layout of the sources:
  * - A package's folders have a fixed order. A folder may import only from earlier folders.
  * - A package imports only the packages that its package.json names, and pure folders import no side effects.
- * - Code outside `replica` imports it only through the entry points in its package.json.
+ * - Code outside `replica` and `server` imports them only through the entry points in their package.json.
  * - There are no import cycles, not even through type-only imports.
  * - Only one file of the product asks for the name of the operating system.
  * - No folder or package is so large that it hides the design.
@@ -130,15 +130,15 @@ function* manifestProblems(name: string): Generator<string> {
   }
 }
 
-function* entryProblems(files: readonly string[]): Generator<string> {
-  const { name, exports } = JSON.parse(read('packages/replica/package.json')) as { name: string; exports: object };
+function* entryProblems(folder: string, files: readonly string[]): Generator<string> {
+  const { name, exports } = JSON.parse(read(`packages/${folder}/package.json`)) as { name: string; exports: object };
   const entries = Object.keys(exports).map((entry) => path.posix.join(name, entry));
-  const outside = files.filter((file) => !file.startsWith('packages/replica/'));
+  const outside = files.filter((file) => !file.startsWith(`packages/${folder}/`));
   for (const { file, specifier, target } of outside.flatMap(importsOf)) {
     // A relative path may lead there from the source or from the compiled file.
-    const isReplica = target === name || specifier.includes('/replica/');
-    if (isReplica && !entries.includes(specifier)) {
-      yield `${file}: ${specifier} is no entry point of replica; export the name from one of ${entries.join(', ')}`;
+    const isInside = target === name || new RegExp(`/${folder}/(dist|src|test)/`).test(specifier);
+    if (isInside && !entries.includes(specifier)) {
+      yield `${file}: ${specifier} is no entry point of ${folder}; export the name from one of ${entries.join(', ')}`;
     }
   }
 }
@@ -193,7 +193,7 @@ export function* layoutProblems(): Generator<string> {
     yield* manifestProblems(name);
   }
   const files = ['packages', 'tools', 'bench'].flatMap(sources);
-  yield* entryProblems(files);
+  for (const folder of ['replica', 'server']) yield* entryProblems(folder, files);
   yield* cycles(files);
   yield* systemProblems();
   yield* sizeProblems();

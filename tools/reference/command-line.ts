@@ -1,5 +1,5 @@
 /** Writes docs/reference/command-line.md, and the report of all commands and flags. */
-import { flagName, settings } from '@quorate/server/config/settings';
+import { flagName, settings } from '@quorate/server/config';
 import type { Argument, Command, Option } from 'commander';
 import type { CommandHelp } from './commands.js';
 import { etcdFlagLines } from './etcd-flags.js';

@@ -1,5 +1,5 @@
 /** Writes the tables of docs/reference/metrics.md, and the report of all metrics. */
-import { METRIC_TABLES } from '@quorate/server/metrics/metrics';
+import { METRIC_TABLES } from '@quorate/server/running';
 import { code, paragraphs, prose, table } from './markdown.js';
 import { reportOf } from './report.js';
 

@@ -1,5 +1,5 @@
 /** Writes the table of docs/reference/web-page-calls.md. */
-import { CALLS } from '@quorate/server/ui/tables';
+import { CALLS } from '@quorate/server/page';
 import { code, table } from './markdown.js';
 
 const NEEDS = { nobody: 'no login', user: 'a login', root: 'the role root' } as const;

@@ -1,6 +1,6 @@
 /** Writes the report of all routes. */
 import { METHODS_BY_HTTP_PATH, METHODS_BY_PATH } from '@quorate/proto';
-import { ROUTES } from '@quorate/server/http-api/routes';
+import { ROUTES } from '@quorate/server/internal';
 import { reportOf } from './report.js';
 
 export function routesReport(): string {

@@ -1,6 +1,6 @@
 /** Writes the tables of docs/reference/settings.md, and the report of all environment variables. */
 import { etcdFlags } from '@quorate/cli/etcd-command/flags';
-import { type Setting, settings } from '@quorate/server/config/settings';
+import { type Setting, settings } from '@quorate/server/config';
 import { read, sources } from '../files.js';
 import { code, paragraphs, prose, table } from './markdown.js';
 import { reportOf } from './report.js';

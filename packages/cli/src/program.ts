@@ -1,7 +1,7 @@
 /** Defines the CLI's options and help text. Each command is implemented in a separate file that is loaded on demand. */
 
 import { QUORATE_VERSION } from '@quorate/server/common/version';
-import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config/settings';
+import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';

@@ -7,7 +7,7 @@
 import type { CliIo } from '@quorate/cli/common/io';
 import type { ServeModules } from '@quorate/cli/serve/serve';
 import type { Config, RunningServer, ServerModules } from '@quorate/server';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
+import type { EtcdOptions } from '@quorate/server/config';
 
 export type { CliIo } from '@quorate/cli/common/io';
 export * from '@quorate/replica';

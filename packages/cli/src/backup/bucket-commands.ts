@@ -14,7 +14,7 @@ import {
   withoutTimelines,
 } from '@quorate/archive';
 import { currentTimeline, parsing, verify } from '@quorate/replica/backups';
-import { memberIdText } from '@quorate/server/common/member-id';
+import { memberIdText } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { amountOf, withProgress } from '../common/progress.js';

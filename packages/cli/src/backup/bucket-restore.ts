@@ -13,8 +13,8 @@ import {
   renew,
   restoreState,
 } from '@quorate/replica/backups';
-import { memberIdText } from '@quorate/server/common/member-id';
-import type { Config } from '@quorate/server/config/settings';
+import { memberIdText } from '@quorate/server/common';
+import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { type Progress, withProgress } from '../common/progress.js';

@@ -8,15 +8,16 @@ import {
   openArchive,
 } from '@quorate/archive';
 import type { Rebuilt } from '@quorate/replica/backups';
-import { AHEAD_MS_MAX } from '@quorate/server/common/moments';
+import { AHEAD_MS_MAX } from '@quorate/server/common';
 import {
   type BackupConfig,
   backupOptions,
   backupSettings,
+  type Config,
   checkBackupRelations,
-} from '@quorate/server/config/backup-settings';
-import { parseSettings } from '@quorate/server/config/parse';
-import type { Config, SettingKey } from '@quorate/server/config/settings';
+  parseSettings,
+  type SettingKey,
+} from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { SettingsFiles } from '../common/settings-files.js';

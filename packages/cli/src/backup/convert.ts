@@ -1,6 +1,6 @@
 /** `quorate snapshot convert`: writes a backup as a snapshot that etcd restores. */
 import { convertToEtcd } from '@quorate/replica/backups';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import type { CliIo } from '../common/io.js';
 import { inspected, withBackup } from './opened-backup.js';
 import { isStandardOutput, outputOf } from './snapshot.js';

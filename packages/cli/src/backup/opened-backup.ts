@@ -11,7 +11,7 @@ import {
 import { etcdDatabaseIn, openEtcdBackup, restoreConverted } from '@quorate/replica/backups';
 import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/replica/formats';
 import { nodePlatform } from '@quorate/replica/machine';
-import { packingOf } from '@quorate/server/config/text-file';
+import { packingOf } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type Progress, withProgress } from '../common/progress.js';
 import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';

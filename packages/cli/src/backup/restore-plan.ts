@@ -9,7 +9,7 @@ import { randomUUID } from 'node:crypto';
 import { messageOf } from '@quorate/api/common/errors';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
 import { restoredToken, type StaticIds } from '@quorate/replica/starting';
-import { parseInitialCluster } from '@quorate/server/config/urls';
+import { parseInitialCluster } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 
 export interface RestoreFlags {

@@ -1,6 +1,6 @@
 /** Defines the options of `quorate certificates`. The implementation is loaded on demand. */
 
-import { meaningOf } from '@quorate/server/config/readings';
+import { meaningOf } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 

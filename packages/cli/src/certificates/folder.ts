@@ -3,7 +3,7 @@ import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises'
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/api/node/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
-import { FOLDER_FILES, USERS_CA } from '@quorate/server/tls/plan';
+import { FOLDER_FILES, USERS_CA } from '@quorate/server/config';
 
 /** One of the directory's two CAs: its common name and its files. */
 export interface AuthorityFiles {

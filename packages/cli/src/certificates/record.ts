@@ -4,7 +4,7 @@
  */
 import { appendFile } from 'node:fs/promises';
 import path from 'node:path';
-import { FOLDER_FILES } from '@quorate/server/tls/plan';
+import { FOLDER_FILES } from '@quorate/server/config';
 import { bytesIn } from './folder.js';
 
 export interface Recorded {

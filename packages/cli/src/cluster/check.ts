@@ -1,9 +1,6 @@
 /** `quorate check`: compares the data of all members now. */
 import type { CheckStatus } from '@quorate/replica';
-import { checkProblems } from '@quorate/server/common/check-problems';
-import { memberIdText } from '@quorate/server/common/member-id';
-import { printable } from '@quorate/server/common/printable';
-import { MEMBER_DIFFERS_PAGE } from '@quorate/server/common/problems';
+import { checkProblems, MEMBER_DIFFERS_PAGE, memberIdText, printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import { withProgress } from '../common/progress.js';

@@ -1,8 +1,7 @@
 /** `quorate member`, `transfer-leadership` and `auth rotate-key`: the commands of the routes under /cluster. */
 import type { JoinResult, MemberInfo } from '@quorate/replica';
-import { memberIdText } from '@quorate/server/common/member-id';
-import { printable } from '@quorate/server/common/printable';
-import { settings } from '@quorate/server/config/settings';
+import { memberIdText, printable } from '@quorate/server/common';
+import { settings } from '@quorate/server/config';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
 import type { Context } from '../connection/client-command.js';
 import { succeed } from '../connection/http.js';

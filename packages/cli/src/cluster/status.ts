@@ -1,20 +1,22 @@
 /** `quorate status`: shows the status that each member reports, and which members do not answer. */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
-import { backupProblems, backupSummary, isFirstStart } from '@quorate/server/common/backup-problems';
-import { checkProblems } from '@quorate/server/common/check-problems';
-import { memberIdText } from '@quorate/server/common/member-id';
-import { printable } from '@quorate/server/common/printable';
+import { RequestFailure } from '@quorate/server/calling';
 import {
   alarmProblems,
+  backupProblems,
+  backupSummary,
   bestSurvivor,
+  checkProblems,
   givingWayProblems,
+  isFirstStart,
   lagOf,
+  memberIdText,
   NO_LEADER,
   type Problem,
+  printable,
   quorumOf,
   survivorRemark,
-} from '@quorate/server/common/problems';
-import { RequestFailure } from '@quorate/server/http-api/client';
+} from '@quorate/server/common';
 import { CliFailure, EXIT, table } from '../common/io.js';
 import type { Context, Reach } from '../connection/client-command.js';
 import * as http from '../connection/http.js';

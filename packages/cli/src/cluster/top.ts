@@ -2,8 +2,8 @@
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadAmounts } from '@quorate/replica/serving';
-import { printable } from '@quorate/server/common/printable';
-import type { ClusterLoad } from '@quorate/server/traffic/cluster-load';
+import type { ClusterLoad } from '@quorate/server/calling';
+import { printable } from '@quorate/server/common';
 import { CliFailure, EXIT, print, table } from '../common/io.js';
 import type { Context } from '../connection/client-command.js';
 import { succeed } from '../connection/http.js';

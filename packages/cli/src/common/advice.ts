@@ -1,6 +1,5 @@
 /** Hints for etcd error messages that do not tell the user what to do. */
-import { printable } from '@quorate/server/common/printable';
-import { NO_LEADER, QUOTA_REMEDY } from '@quorate/server/common/problems';
+import { NO_LEADER, printable, QUOTA_REMEDY } from '@quorate/server/common';
 
 const ADVICE: ReadonlyMap<string, string> = new Map([
   [NO_LEADER.title, NO_LEADER.remedy],

@@ -1,6 +1,6 @@
 /** Reads the files and the standard input of commands. Every failure names the source. */
 import { createReadStream, openSync, statSync } from 'node:fs';
-import { decodeLines, decodeSecret, TextFileError } from '@quorate/server/config/text-file';
+import { decodeLines, decodeSecret, TextFileError } from '@quorate/server/config';
 import { CliFailure, EXIT } from './io.js';
 import { SettingsFiles } from './settings-files.js';
 

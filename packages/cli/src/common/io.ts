@@ -1,5 +1,5 @@
 /** I/O interface of the CLI commands. Tests supply their own implementation. */
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 
 export interface CliIo {
   readonly env: Readonly<Record<string, string | undefined>>;

@@ -1,5 +1,5 @@
 /** Reads and prints the moment of `--at`. A time that could mean two moments is refused, because a restore must not guess. */
-import { parseDurationMs } from '@quorate/server/config/duration';
+import { parseDurationMs } from '@quorate/server/config';
 import { InvalidArgumentError, Option } from 'commander';
 
 const DAY_MS = 86_400_000;

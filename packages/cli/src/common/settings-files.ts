@@ -4,7 +4,7 @@
  */
 import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { decodeSettings } from '@quorate/server/config/text-file';
+import { decodeSettings } from '@quorate/server/config';
 
 /** Stops the read of a device or a pipe that never ends. */
 const BYTES_MAX = 16 * 1024 * 1024;

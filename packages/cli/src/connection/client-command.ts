@@ -1,8 +1,7 @@
 /** Options shared by all commands that connect to a cluster. */
 
 import type { Credentials } from '@quorate/client';
-import { parseDurationMs } from '@quorate/server/config/duration';
-import { meaningOf } from '@quorate/server/config/readings';
+import { meaningOf, parseDurationMs } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { addUserOption, credentialsOf, type UserFlag } from './credentials.js';

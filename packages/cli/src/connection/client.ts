@@ -9,7 +9,7 @@ import {
   StoreError,
 } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { socketPathIn } from '@quorate/server/common/shared-socket';
+import { socketPathIn } from '@quorate/server/common';
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ClientOptions, contextOf, type Reach } from './client-command.js';

@@ -1,6 +1,6 @@
 /** The --user option, for clusters with authentication enabled. */
 import type { Credentials } from '@quorate/client';
-import { meaningOf, readingsOfPassword, withoutFileMarks } from '@quorate/server/config/readings';
+import { meaningOf, readingsOfPassword, withoutFileMarks } from '@quorate/server/config';
 import { type Command, Option } from 'commander';
 import { secretOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';

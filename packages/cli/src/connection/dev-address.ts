@@ -8,7 +8,7 @@ import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { parseAddress } from '@quorate/server/config/address';
+import { parseAddress } from '@quorate/server/config';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
 export const DEV_DIRECTORY_PREFIX = 'quorate-dev-';

@@ -1,7 +1,5 @@
 /** The addresses that a command asks. */
-import { parseAddress } from '@quorate/server/config/address';
-import { addressList } from '@quorate/server/config/kinds';
-import { meaningOf } from '@quorate/server/config/readings';
+import { addressList, meaningOf, parseAddress } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 
 export const DEFAULT_ENDPOINT = 'localhost:8888';

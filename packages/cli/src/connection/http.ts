@@ -1,9 +1,8 @@
 /** Requests to the routes that only Quorate's HTTP API has, such as /cluster. Requests to etcd's API use the client (client.ts). */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { printable } from '@quorate/server/common/printable';
-import { socketPathIn } from '@quorate/server/common/shared-socket';
-import { type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
+import { type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
+import { printable, socketPathIn } from '@quorate/server/common';
 import { plainMessage } from '../common/advice.js';
 import { CliFailure } from '../common/io.js';
 import { noneServed, outcomeUnknown, PROXY_FAILURES, TryNext } from './attempts.js';

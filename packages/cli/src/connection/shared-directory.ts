@@ -5,8 +5,7 @@
 import { existsSync, openSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
-import { printable } from '@quorate/server/common/printable';
-import { HOST_SOCKET, socketEndpoint } from '@quorate/server/common/shared-socket';
+import { HOST_SOCKET, printable, socketEndpoint } from '@quorate/server/common';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /** Matches a path, with or without `unix:`. `unix:2379` is a host and a port. */

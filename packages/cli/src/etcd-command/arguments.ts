@@ -6,10 +6,7 @@
  */
 
 import { nearest } from '@quorate/api/common/nearest';
-import { parseDurationMs } from '@quorate/server/config/duration';
-import { boolean } from '@quorate/server/config/kinds';
-import { joinedVariables } from '@quorate/server/config/parse';
-import { VARIABLES } from '@quorate/server/config/variables';
+import { boolean, joinedVariables, parseDurationMs, VARIABLES } from '@quorate/server/config';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 
 export type Arguments =

@@ -1,6 +1,5 @@
 /** Reads the QUORATE_BACKUP_* variables, for which etcd has no flags. */
-import { type BackupConfig, backupSettings, checkBackupRelations } from '@quorate/server/config/backup-settings';
-import type { Setting } from '@quorate/server/config/setting';
+import { type BackupConfig, backupSettings, checkBackupRelations, type Setting } from '@quorate/server/config';
 import { secretOfFile } from '../common/input.js';
 import type { SettingsFiles } from '../common/settings-files.js';
 import type { Reader } from './reader.js';

@@ -1,7 +1,5 @@
 /** Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off. */
-import type { CheckConfig } from '@quorate/server/config/check-settings';
-import { parseDurationMs } from '@quorate/server/config/duration';
-import { boolean } from '@quorate/server/config/kinds';
+import { boolean, type CheckConfig, parseDurationMs } from '@quorate/server/config';
 import type { Reader } from './reader.js';
 
 const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;

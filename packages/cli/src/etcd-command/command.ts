@@ -2,7 +2,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { ETCD_VERSION, QUORATE_VERSION } from '@quorate/server/common/version';
-import { type ConfigResult, withSettingsFile } from '@quorate/server/config/parse';
+import { type ConfigResult, withSettingsFile } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { SettingsFiles } from '../common/settings-files.js';
 import { runServer, type ServeModules } from '../serve/serve.js';

@@ -5,8 +5,8 @@
  * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a secret.
  */
 import { nearest } from '@quorate/api/common/nearest';
-import { printable } from '@quorate/server/common/printable';
-import { isDecoded } from '@quorate/server/config/text-file';
+import { printable } from '@quorate/server/common';
+import { isDecoded } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import { ALLOWED, type Arguments, type FlagValues, problemOf } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';

@@ -5,7 +5,7 @@
 import { closeSync, existsSync, fstatSync, openSync, realpathSync } from 'node:fs';
 import { BoltReader } from '@quorate/etcd-files/bolt-reader';
 import { FileWindow } from '@quorate/etcd-files/file-window';
-import type { ListedMember } from '@quorate/server/config/urls';
+import type { ListedMember } from '@quorate/server/config';
 
 export interface MovingMember {
   readonly dir: string;

@@ -2,23 +2,29 @@
 
 import type { OpenOptions } from '@quorate/replica';
 import { BCRYPT_COSTS } from '@quorate/replica/machine';
-import { printable } from '@quorate/server/common/printable';
-import { parseAddress } from '@quorate/server/config/address';
-import { formatDurationMs, parseDurationMs } from '@quorate/server/config/duration';
-import { boolean, hostList, originList } from '@quorate/server/config/kinds';
-import { meaningOf } from '@quorate/server/config/readings';
-import type { Setting } from '@quorate/server/config/setting';
+import { printable } from '@quorate/server/common';
 import {
+  boolean,
   type Config,
+  ETCD_DEFAULTS,
+  type EtcdOptions,
+  formatDurationMs,
+  hostList,
   KEY_BYTES_CEILING,
+  type ListedMember,
   type LogLevel,
+  meaningOf,
+  originList,
+  parseAddress,
+  parseDurationMs,
+  parseInitialCluster,
+  type Setting,
   settings,
+  TXN_OPERATIONS_CEILING,
+  type UiConfig,
+  type Url,
   VALUE_BYTES_CEILING,
-} from '@quorate/server/config/settings';
-import type { UiConfig } from '@quorate/server/config/ui-settings';
-import { type ListedMember, parseInitialCluster, type Url } from '@quorate/server/config/urls';
-import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/common/settings';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
+} from '@quorate/server/config';
 import type { FlagValues } from './arguments.js';
 import { readBackup } from './backup-variables.js';
 import { readChecks } from './check-flags.js';

@@ -2,8 +2,7 @@
  * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through refuse() or warn(),
  * which show the text only if it was typed on the command line. In a file or a variable, a slip may have made a secret part of it.
  */
-import { boolean } from '@quorate/server/config/kinds';
-import { bindProblem, parseUrls, type Url } from '@quorate/server/config/urls';
+import { bindProblem, boolean, parseUrls, type Url } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import type { FlagValues, Places } from './arguments.js';
 import { flagsByName } from './flags.js';

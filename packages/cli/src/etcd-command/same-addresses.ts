@@ -4,7 +4,7 @@
  */
 import { lookup } from 'node:dns/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Address, parseAddress } from '@quorate/server/config/address';
+import { type Address, parseAddress } from '@quorate/server/config';
 
 /** Looks up the IP addresses of a host name. Rejects if the name is unknown. */
 export type Resolve = (host: string) => Promise<readonly string[]>;

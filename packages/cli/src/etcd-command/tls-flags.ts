@@ -1,7 +1,6 @@
 /** etcd's flags for TLS. */
 import type { TlsOptions } from '@quorate/replica';
-import type { Url } from '@quorate/server/config/urls';
-import type { AddressOffer, TlsPlan } from '@quorate/server/tls/plan';
+import { type AddressOffer, type TlsPlan, type Url } from '@quorate/server/config';
 import type { Reader } from './reader.js';
 
 const DAYS_PER_YEAR = 365;

@@ -1,6 +1,6 @@
 /** Reads conditions and operations as `etcdctl txn` spells them: `mod("key") > "0"` and `put key "a value"`. */
 import { type Condition, type Operation, op, when } from '@quorate/api';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, EXIT } from '../common/io.js';
 
 const QUOTED = String.raw`"(?:[^"\\]|\\[^])*"|\x60[^\x60]*\x60`;

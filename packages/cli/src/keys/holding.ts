@@ -7,7 +7,7 @@ import { once } from 'node:events';
 import { constants } from 'node:os';
 import { onAbort } from '@quorate/api/common/signals';
 import type { Lock } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import { withStore } from '../connection/client.js';

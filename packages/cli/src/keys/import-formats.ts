@@ -8,7 +8,7 @@
  * Entries of the last two are also read one by one, as `jq` prints them. An array of the first is read unless all its values may be base64.
  */
 import { endOfString } from '@quorate/proto';
-import { TextFileError } from '@quorate/server/config/text-file';
+import { TextFileError } from '@quorate/server/config';
 import type { Entry } from './batches.js';
 
 type Fields = Readonly<Record<string, unknown>>;

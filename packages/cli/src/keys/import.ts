@@ -1,6 +1,6 @@
 /** `quorate import`: writes the keys of a file or of standard input. */
-import { printable } from '@quorate/server/common/printable';
-import { decodeLines, TextFileError } from '@quorate/server/config/text-file';
+import { printable } from '@quorate/server/common';
+import { decodeLines, TextFileError } from '@quorate/server/config';
 import { sizeOfFile, streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';

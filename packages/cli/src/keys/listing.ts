@@ -2,7 +2,7 @@
 
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';

@@ -1,6 +1,6 @@
 /** `quorate txn`: builds a transaction from command-line arguments. */
 import { type Condition, type Operation, type OperationResult, op, when } from '@quorate/api';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';

@@ -6,7 +6,7 @@
  * the same revision in the source.
  */
 import { ClientError, type Operation } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
 import type { Target } from './target.js';
 

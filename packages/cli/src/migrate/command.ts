@@ -6,8 +6,8 @@
  */
 import { appendFileSync } from 'node:fs';
 import { Client } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
-import type { ClientResponse } from '@quorate/server/http-api/client';
+import type { ClientResponse } from '@quorate/server/calling';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type Progress as Display, type Step, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';

@@ -1,7 +1,7 @@
 /** Carries out the person's clicks on a cluster, and says what each one did. */
 
 import { operatingSystem } from '@quorate/replica/machine';
-import { RequestFailure, send } from '@quorate/server/http-api/client';
+import { RequestFailure, send } from '@quorate/server/calling';
 import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } from '@quorate/ui/protocol/playground';
 import type { Cluster } from './cluster.js';
 import type { Member } from './member.js';

@@ -1,8 +1,6 @@
 /** The calls that the page's Playground area makes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { checks } from '@quorate/server/ui/common/arguments';
-import { type BareContext, stream, type Table, write } from '@quorate/server/ui/common/call';
-import { conflict } from '@quorate/server/ui/common/errors';
+import { type BareContext, checks, conflict, stream, type Table, write } from '@quorate/server/page';
 import type { PlaygroundCalls, PlaygroundUpdate } from '@quorate/ui/protocol/playground';
 import { ActionRefused } from './actions.js';
 import type { Playground } from './playground.js';

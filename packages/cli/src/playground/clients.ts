@@ -2,7 +2,7 @@
  * The playground's clients: a writer that counts upwards, and a reader for each member. They use the HTTP API and never retry, so that the
  * page shows each outcome as a client meets it.
  */
-import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/http-api/client';
+import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
 import { Judge } from './judge.js';
 import type { Member } from './member.js';

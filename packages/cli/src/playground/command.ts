@@ -1,7 +1,7 @@
 /** `quorate playground`: starts the cluster and the server of its page, and runs them until a signal arrives. */
 import { realpathSync } from 'node:fs';
+import { type PageServer, startPageServer } from '@quorate/server/page';
 import { serverProblem } from '@quorate/server/runtime/node-version';
-import { type PageServer, startPageServer } from '@quorate/server/ui/page-server';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import { callsOf } from './calls.js';

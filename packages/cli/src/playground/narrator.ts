@@ -3,7 +3,7 @@
  * status. Nothing is predicted from the person's clicks.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
-import { memberIdText } from '@quorate/server/common/member-id';
+import { memberIdText } from '@quorate/server/common';
 import type { PlaygroundEvent } from '@quorate/ui/protocol/playground';
 import { LogTerms, type Position } from './log-terms.js';
 import type { LogLine } from './member.js';

@@ -1,5 +1,5 @@
 /** Defines the options and help text for `quorate playground`. The implementation is loaded on demand. */
-import { parseDurationMs } from '@quorate/server/config/duration';
+import { parseDurationMs } from '@quorate/server/config';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
 import { examples } from '../connection/client-command.js';

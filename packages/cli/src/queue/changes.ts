@@ -1,6 +1,6 @@
 /** The commands of `quorate queue` that change jobs or a whole queue. */
 import type { JobState, Queue } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';

@@ -7,7 +7,7 @@ import {
   type QueueWorker,
   StoreError,
 } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';

@@ -1,5 +1,5 @@
 /** `quorate schedule trigger`, `pause`, `resume` and `destroy`. */
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';

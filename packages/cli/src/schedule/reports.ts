@@ -1,6 +1,6 @@
 /** `quorate schedule list` and `show`. All stored text goes through table(), which escapes control characters. */
 import type { ClientStore, EndedRun, ScheduleProcess, ScheduleStatus } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';

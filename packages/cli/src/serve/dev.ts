@@ -6,7 +6,7 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { holdByKernel, listenAtHost, withPort } from '@quorate/replica/machine';
-import { parseConfig } from '@quorate/server/config/parse';
+import { parseConfig } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import {
   DEV_DIRECTORY_PREFIX,

@@ -2,11 +2,9 @@
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/replica/machine';
-import { errorFields } from '@quorate/server/common/error-fields';
-import { type Config, withDefaults } from '@quorate/server/config/settings';
-import { DURATION_MARK, logBlockedThread } from '@quorate/server/live/blocked-thread';
-import type { LiveSettings } from '@quorate/server/live/live-settings';
-import { createLog, type Log } from '@quorate/server/run/log';
+import { errorFields } from '@quorate/server/common';
+import { type Config, withDefaults } from '@quorate/server/config';
+import { createLog, DURATION_MARK, type LiveSettings, type Log, logBlockedThread } from '@quorate/server/running';
 
 /** Milliseconds for which an empty settings file counts as unfinished. */
 const EMPTY_MS = 30_000;

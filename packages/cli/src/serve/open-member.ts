@@ -1,8 +1,7 @@
 /** Adapts open() and openStandalone() from @quorate/replica for use by the server. */
 import { createServer } from 'node:net';
 import type { JoinResult, Member, OpenOptions } from '@quorate/replica';
-import type { OpenMember } from '@quorate/server/run/serve';
-import { traceToLog } from '@quorate/server/run/trace-log';
+import { type OpenMember, traceToLog } from '@quorate/server/running';
 import type { ServeModules } from './serve.js';
 
 /** Imports the member implementation on demand, so that commands that do not run a server start quickly. */

@@ -1,8 +1,5 @@
 /** Sums up how the settings protect a member, so that the first line of its log reveals a setting that got lost. */
-import { declaresRoot } from '@quorate/server/config/root-relations';
-import type { Config } from '@quorate/server/config/settings';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import { tlsPlan } from '@quorate/server/tls/plan';
+import { type Config, declaresRoot, type EtcdOptions, tlsPlan } from '@quorate/server/config';
 
 /** `optional` means that the port also serves connections without TLS. */
 type TlsState = 'on' | 'optional' | 'off';

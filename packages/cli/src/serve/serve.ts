@@ -4,30 +4,35 @@ import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { isatty } from 'node:tty';
 import { messageOf } from '@quorate/api/common/errors';
-import { errorFields } from '@quorate/server/common/error-fields';
-import { type ConfigResult, parseConfig } from '@quorate/server/config/parse';
-import { configJson, configTable } from '@quorate/server/config/print';
-import type { Config, SettingKey } from '@quorate/server/config/settings';
-import { LiveSettings } from '@quorate/server/live/live-settings';
-import { removeAbsentMembers } from '@quorate/server/run/absent-members';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import { type Log, serverLog } from '@quorate/server/run/log';
-import { watchOver } from '@quorate/server/run/member-watch';
+import { errorFields } from '@quorate/server/common';
 import {
+  type Config,
+  type ConfigResult,
+  configJson,
+  configTable,
+  type EtcdOptions,
+  parseConfig,
+  type SettingKey,
+} from '@quorate/server/config';
+import {
+  accessOf,
   completeSettingAside,
+  connectionsWithin,
   type Ending,
   foundItselfDiffering,
   foundItselfRemoved,
-  setAside,
-} from '@quorate/server/run/rejoin';
-import {
-  accessOf,
+  handleLimit,
+  LiveSettings,
+  type Log,
   type OpenMember,
   type OpenStandalone,
+  removeAbsentMembers,
   type ServerModules,
+  serverLog,
+  setAside,
   startServer,
-} from '@quorate/server/run/serve';
-import { connectionsWithin, handleLimit } from '@quorate/server/runtime/handle-limit';
+  watchOver,
+} from '@quorate/server/running';
 import { serverProblem } from '@quorate/server/runtime/node-version';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { SettingsFiles } from '../common/settings-files.js';

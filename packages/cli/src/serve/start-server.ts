@@ -2,10 +2,8 @@
 import { isObject } from '@quorate/api/arguments/index';
 import { open, openStandalone } from '@quorate/replica';
 import { invalidArgument } from '@quorate/replica/starting';
-import type { Config } from '@quorate/server/config/settings';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import { serverLog } from '@quorate/server/run/log';
-import { type RunningServer, type ServerModules, startServer } from '@quorate/server/run/serve';
+import { type Config, type EtcdOptions } from '@quorate/server/config';
+import { type RunningServer, type ServerModules, serverLog, startServer } from '@quorate/server/running';
 import { openWith } from './open-member.js';
 import type { ServeModules } from './serve.js';
 

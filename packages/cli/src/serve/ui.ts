@@ -1,7 +1,6 @@
 /** `quorate ui`: serves the web page on loopback for a cluster elsewhere. */
-import { printable } from '@quorate/server/common/printable';
-import { CallError } from '@quorate/server/ui/common/errors';
-import { type PageServerOptions, startPageServer } from '@quorate/server/ui/page-server';
+import { printable } from '@quorate/server/common';
+import { CallError, type PageServerOptions, startPageServer } from '@quorate/server/page';
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';

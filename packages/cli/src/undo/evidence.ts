@@ -14,7 +14,7 @@ import {
 import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
 import type { MemberStatus } from '@quorate/replica';
 import { REVISION_GAP } from '@quorate/replica/backups';
-import { backupOptions } from '@quorate/server/config/backup-settings';
+import { backupOptions } from '@quorate/server/config';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import type { Context } from '../connection/client-command.js';
 import { statusOf, UNCOMPARED } from './from-backup.js';

@@ -3,7 +3,7 @@ import { setImmediate } from 'node:timers/promises';
 import { type Archive, type Catalog, holdsUpload, readCatalog, type Target } from '@quorate/archive';
 import type { MemberStatus } from '@quorate/replica';
 import { rebuild } from '@quorate/replica/backups';
-import { memberIdText } from '@quorate/server/common/member-id';
+import { memberIdText } from '@quorate/server/common';
 import { rangeOf, type Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from '../backup/bucket.js';

@@ -1,6 +1,6 @@
 /** Shows a plan: one line for each key, safe for a terminal. */
 import { isUtf8 } from 'node:buffer';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { textOfBytes } from '../common/argument-bytes.js';
 import { named } from '../keys/keys.js';
 import { type Difference, type Plan, SHOWN_BYTES } from './plan.js';

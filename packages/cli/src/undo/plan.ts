@@ -4,7 +4,7 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { dueMsOf, isBelowRecipes, reasonToLeave } from '@quorate/server/common/put-back';
+import { dueMsOf, isBelowRecipes, reasonToLeave } from '@quorate/server/common';
 
 /** A key in one of the two states. */
 export interface Stored {

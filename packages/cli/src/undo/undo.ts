@@ -1,7 +1,7 @@
 /** `quorate undo`: compares a prefix with its past, shows the difference, asks, and writes it as new revisions. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type ClientStore, op, StoreError } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { type Progress, withProgress } from '../common/progress.js';

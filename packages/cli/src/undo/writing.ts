@@ -1,6 +1,6 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
-import { ttlMsUntil } from '@quorate/server/common/put-back';
+import { ttlMsUntil } from '@quorate/server/common';
 import { type Difference, isWrite, type Plan } from './plan.js';
 
 const AT_ONCE_MAX = 8;

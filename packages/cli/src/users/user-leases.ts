@@ -1,7 +1,7 @@
 /** `quorate user leases` and `revoke-leases`: root finds the user who holds too many leases, and ends them. */
 import { type Client, ClientError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { printable } from '@quorate/server/common/printable';
+import { printable } from '@quorate/server/common';
 import { type CliIo, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
 import type { ClientOptions } from '../connection/client-command.js';

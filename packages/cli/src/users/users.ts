@@ -1,7 +1,7 @@
 /** `quorate auth`, `user` and `role`. */
 import { type Access, ClientError, type KeySelection, type Permission } from '@quorate/client';
-import { printable } from '@quorate/server/common/printable';
-import { withoutFileMarks } from '@quorate/server/config/readings';
+import { printable } from '@quorate/server/common';
+import { withoutFileMarks } from '@quorate/server/config';
 import {
   CLUSTER_PERMISSIONS,
   type ClusterPermission,

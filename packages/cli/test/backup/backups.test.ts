@@ -9,7 +9,7 @@ import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
-import { bestSurvivor } from '@quorate/server/common/problems';
+import { bestSurvivor } from '@quorate/server/common';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';

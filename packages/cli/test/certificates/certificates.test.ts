@@ -14,10 +14,8 @@ import {
   TlsCredentials,
   type TlsOptions,
 } from '@quorate/replica/tls';
-import { formatAddress } from '@quorate/server/config/address';
-import { checkTlsRelations } from '@quorate/server/config/tls-relations';
-import { statusAt } from '@quorate/server/http-api/member-status';
-import { ServerTls } from '@quorate/server/tls/server-tls';
+import { checkTlsRelations, formatAddress } from '@quorate/server/config';
+import { ServerTls, statusAt } from '@quorate/server/internal';
 import { TestCa } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { run } from '@quorate/testkit/servers/http-servers';

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { makeCertificate } from '@quorate/replica/tls';
-import { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from '@quorate/server/http-api/admission';
+import { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from '@quorate/server/internal';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { bytes, call, postJson, runEtcd, Watching } from '@quorate/testkit/servers/server';

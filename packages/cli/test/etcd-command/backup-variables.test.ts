@@ -1,7 +1,7 @@
 /** quorate-etcd takes the settings of continuous backup from the environment. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { memberOptions } from '@quorate/server/config/settings';
+import { memberOptions } from '@quorate/server/config';
 import { readArguments } from '../../src/etcd-command/arguments.js';
 import { type Plan, planServer } from '../../src/etcd-command/plan.js';
 

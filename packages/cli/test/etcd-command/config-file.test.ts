@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { parseDurationMs } from '@quorate/server/config/duration';
+import { parseDurationMs } from '@quorate/server/config';
 import type { Arguments } from '../../src/etcd-command/arguments.js';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';
 import { readConfigFile } from '../../src/etcd-command/config-file.js';

@@ -1,7 +1,7 @@
 /** Tests the configuration, errors and warnings that quorate-etcd derives from its flags and environment variables. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { TXN_OPERATIONS_CEILING } from '@quorate/server/etcd/common/settings';
+import { TXN_OPERATIONS_CEILING } from '@quorate/server/config';
 import { TXN_OPERATIONS_MAX } from '@quorate/store';
 import { readArguments } from '../../src/etcd-command/arguments.js';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';

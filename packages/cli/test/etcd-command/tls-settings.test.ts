@@ -1,9 +1,7 @@
 /** Tests how Quorate's settings and etcd's flags configure TLS on the client and peer ports. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { parseConfig } from '@quorate/server/config/parse';
-import type { SettingKey } from '@quorate/server/config/settings';
-import { type TlsPlan, tlsPlan } from '@quorate/server/tls/plan';
+import { parseConfig, type SettingKey, type TlsPlan, tlsPlan } from '@quorate/server/config';
 import { readArguments } from '../../src/etcd-command/arguments.js';
 import { planServer } from '../../src/etcd-command/plan.js';
 

@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { gzipSync } from 'node:zlib';
-import { decodeLines } from '@quorate/server/config/text-file';
+import { decodeLines } from '@quorate/server/config';
 import type { Ran } from '@quorate/testkit/servers/command-line';
 import { type Mode, testModes } from '@quorate/testkit/servers/modes';
 import * as fc from 'fast-check';

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { test } from 'node:test';
-import { momentAt } from '@quorate/server/common/moments';
+import { momentAt } from '@quorate/server/common';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';

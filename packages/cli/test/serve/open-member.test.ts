@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '@quorate/replica';
-import { createLog } from '@quorate/server/run/log';
+import { createLog } from '@quorate/server/running';
 import { freePorts } from '@quorate/testkit';
 import { openWith } from '../../src/serve/open-member.js';
 

@@ -5,15 +5,25 @@ import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type JoinRequest, type JoinResult, type NewCluster, type OpenOptions, QuorateError } from '@quorate/replica';
-import { type ConfigResult, parseConfig } from '@quorate/server/config/parse';
-import type { Config, SettingKey } from '@quorate/server/config/settings';
-import { ETCD_DEFAULTS } from '@quorate/server/etcd/common/settings';
-import { statusTokenOf } from '@quorate/server/http-api/admission';
-import { send } from '@quorate/server/http-api/client';
-import type { EtcdOptions } from '@quorate/server/run/etcd-options';
-import { joinCluster } from '@quorate/server/run/join';
-import { createLog, type Log } from '@quorate/server/run/log';
-import { accessOf, type OpenMember, type RunningServer, startServer } from '@quorate/server/run/serve';
+import { send } from '@quorate/server/calling';
+import {
+  type Config,
+  type ConfigResult,
+  ETCD_DEFAULTS,
+  type EtcdOptions,
+  parseConfig,
+  type SettingKey,
+} from '@quorate/server/config';
+import { statusTokenOf } from '@quorate/server/internal';
+import {
+  accessOf,
+  createLog,
+  joinCluster,
+  type Log,
+  type OpenMember,
+  type RunningServer,
+  startServer,
+} from '@quorate/server/running';
 import { TestCa } from '@quorate/testkit';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';

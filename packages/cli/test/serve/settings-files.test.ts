@@ -5,8 +5,7 @@ import { closeSync, constants, mkdtempSync, openSync, readFileSync, rmSync, syml
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
-import { parseConfig } from '@quorate/server/config/parse';
-import { configTable } from '@quorate/server/config/print';
+import { configTable, parseConfig } from '@quorate/server/config';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import * as fc from 'fast-check';
 import { SettingsFiles } from '../../src/common/settings-files.js';

@@ -10,7 +10,7 @@ import { open } from '@quorate/replica';
 import { ContinuousBackup } from '@quorate/replica/backups';
 import { systemCalendar } from '@quorate/replica/machine';
 import { createLog, parseConfig } from '@quorate/server';
-import { startServer } from '@quorate/server/run/serve';
+import { startServer } from '@quorate/server/running';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';

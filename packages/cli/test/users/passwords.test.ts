@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
-import { decodeSecret } from '@quorate/server/config/text-file';
+import { decodeSecret } from '@quorate/server/config';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { runEtcd } from '@quorate/testkit/servers/server';

@@ -8,7 +8,7 @@
 import { Client, ClientStore } from '@quorate/client';
 import type { BackupStatus, ClusterOptions } from '@quorate/replica';
 import { memberSettings } from '@quorate/replica/starting';
-import { SOCKET_ENDPOINT, socketEndpoint } from '@quorate/server/common/shared-socket';
+import { SOCKET_ENDPOINT, socketEndpoint } from '@quorate/server/common';
 import { Attachment } from './attachment.js';
 import { sharedOptions } from './options.js';
 import type { SharedStore } from './types.js';

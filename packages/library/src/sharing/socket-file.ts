@@ -10,7 +10,7 @@
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
 import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
 import { invalidArgument, unusable } from '@quorate/replica/starting';
-import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common/shared-socket';
+import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
 
 const DIR_BYTES_MAX = SOCKET_PATH_BYTES_MAX - HOST_SOCKET.length;
 

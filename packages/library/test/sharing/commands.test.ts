@@ -8,7 +8,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { EXIT } from '@quorate/cli/common/io';
 import { open } from '@quorate/replica';
-import { expressPage, type PageOptions } from '@quorate/server/ui/mount';
+import { expressPage, type PageOptions } from '@quorate/server/page';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { addUsers, PageClient } from '@quorate/testkit/servers/page-calls';

@@ -9,9 +9,6 @@ import { runInNewContext } from 'node:vm';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
-import { COSTS } from '@quorate/server/budget/budget';
-import { LoggedRenewals } from '@quorate/server/etcd/common/logged-renewals';
-import { JudgedStream } from '@quorate/server/etcd/guards/judged-stream';
 import { TestCa } from '@quorate/testkit';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import {
@@ -22,6 +19,9 @@ import {
   until,
   Watching,
 } from '@quorate/testkit/servers/server';
+import { COSTS } from '../../src/budget/budget.js';
+import { LoggedRenewals } from '../../src/etcd/common/logged-renewals.js';
+import { JudgedStream } from '../../src/etcd/guards/judged-stream.js';
 
 setFlagsFromString('--expose-gc');
 const collect = runInNewContext('gc') as () => void;

@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { connect } from 'node:net';
 import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { STALLED_MS } from '@quorate/server/budget/pool';
-import { type Reader, Unread } from '@quorate/server/budget/unread';
 import { runEtcd, until } from '@quorate/testkit/servers/server';
+import { STALLED_MS } from '../../src/budget/pool.js';
+import { type Reader, Unread } from '../../src/budget/unread.js';
 
 const KIB = 1024;
 

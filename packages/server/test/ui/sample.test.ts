@@ -1,9 +1,9 @@
 /** Tests the sample data. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { startSample } from '@quorate/server/ui/work/sample';
 import { waitUntil } from '@quorate/testkit';
 import { runPage } from '@quorate/testkit/servers/page-calls';
+import { startSample } from '../../src/ui/work/sample.js';
 
 test('the sample has something for every page, and its workers finish a retried job', async (t) => {
   const { store, page } = await runPage(t);

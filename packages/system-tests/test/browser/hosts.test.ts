@@ -7,7 +7,7 @@ import type { AddressInfo } from 'node:net';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { openStandalone } from '@quorate/replica';
-import { expressPage } from '@quorate/server/ui/mount';
+import { expressPage } from '@quorate/server/page';
 import { TestCa, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { PageClient, runPage } from '@quorate/testkit/servers/page-calls';

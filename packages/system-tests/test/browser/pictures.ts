@@ -12,7 +12,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { syncBuiltinESMExports } from 'node:module';
 import os from 'node:os';
 import { setTimeout as delay } from 'node:timers/promises';
-import { startSample } from '@quorate/server/ui/work/sample';
+import { startSample } from '@quorate/server/page';
 import type { Page } from 'playwright-core';
 import { launch, openTab, screenshot, settled, type TabOptions } from './browser.js';
 import { Site } from './site.js';

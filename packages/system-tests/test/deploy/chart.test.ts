@@ -4,7 +4,7 @@ import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import { settings as SETTINGS } from '@quorate/server/config/settings';
+import { settings as SETTINGS } from '@quorate/server/config';
 import { MODES } from './callers.js';
 import { type Container, Release, VALUES } from './release.js';
 import { CHART, DEPLOY, ROOT, toolFor } from './tools.js';

@@ -19,7 +19,7 @@ import {
   type StoreResponse,
 } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/internal';
-import { deleteOperation, putOperation, txnOperation } from '@quorate/server/etcd/common/translate';
+import { deleteOperation, putOperation, txnOperation } from '@quorate/server/internal';
 import { comparable } from '@quorate/store/reference/model-format';
 
 /** The response fields that a caller saw, for comparison with the model: see isTold() in possible-stores.ts. */

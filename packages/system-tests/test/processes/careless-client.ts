@@ -4,9 +4,8 @@ import { type ClientHttp2Session, connect as connectHttp2, type IncomingHttpHead
 import { connect, type Socket } from 'node:net';
 import { connect as connectSecurely } from 'node:tls';
 import { type Method, SERVICES } from '@quorate/proto';
-import { ROUTES } from '@quorate/server/http-api/routes';
-import { BODY_BYTES_MAX } from '@quorate/server/ui/http/handler';
-import { CALLS } from '@quorate/server/ui/tables';
+import { ROUTES } from '@quorate/server/internal';
+import { BODY_BYTES_MAX, CALLS } from '@quorate/server/page';
 
 const KIB = 1024;
 const MIB = 1024 * KIB;

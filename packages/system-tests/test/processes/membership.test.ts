@@ -1,7 +1,7 @@
 /** Tests replacing, adding and removing the members of one cluster while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
-import { memberIdText } from '@quorate/server/common/member-id';
+import { memberIdText } from '@quorate/server/common';
 import type { ProcessCluster, ProcessMember } from '@quorate/testkit';
 import {
   bringAllBack,

@@ -9,7 +9,7 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { promisify } from 'node:util';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import type { ClusterLoad } from '@quorate/server/traffic/cluster-load';
+import type { ClusterLoad } from '@quorate/server/calling';
 import { type ProcessCluster, type ProcessMember, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { shortLivedCommand, startCluster } from './support.js';

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { makeCertificate } from '@quorate/replica/tls';
-import { secureStart } from '@quorate/server/run/secure-start';
+import { secureStart } from '@quorate/server/running';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { expectStatus, shortLivedCommand } from './support.js';

@@ -5,7 +5,7 @@ import type { TestContext } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import type { Member } from '@quorate/replica';
-import { Jwt } from '@quorate/server/auth/jwt';
+import { Jwt } from '@quorate/server/internal';
 import { EtcdServers, freePorts, TestCa } from '../index.js';
 import { Doors } from './entrances.js';
 import { type CallerName, LEASE, LOCK_LEASE, TOKEN_CALLERS, type TokenCaller } from './permission-table.js';

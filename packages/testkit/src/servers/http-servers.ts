@@ -1,8 +1,7 @@
 /** Starts a test server on a free port, backed by an in-memory member. */
 import type { TestContext } from 'node:test';
-import { formatAddress } from '@quorate/server/config/address';
-import { HttpApi } from '@quorate/server/http-api/api';
-import { HttpServer, type HttpServerOptions } from '@quorate/server/listen/server';
+import { formatAddress } from '@quorate/server/config';
+import { HttpApi, HttpServer, type HttpServerOptions } from '@quorate/server/internal';
 import { FakeMember } from './fake-member.js';
 
 const LIMITS = { keyBytesMax: 100, valueBytesMax: 200, keysMax: 1000 };

@@ -15,16 +15,20 @@ import {
 } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { directDoor, type Member, type MemberDoor, openStandalone } from '@quorate/replica';
-import type { Audit, AuditEntry } from '@quorate/server/auth/audit';
-import { provenUsers } from '@quorate/server/auth/budget-users';
-import { Callers } from '@quorate/server/auth/callers';
-import type { RequestLimits } from '@quorate/server/auth/request-limits';
-import { Budget, type BudgetOptions } from '@quorate/server/budget/budget';
-import { formatAddress } from '@quorate/server/config/address';
-import { ETCD_DEFAULTS, type EtcdSettings } from '@quorate/server/etcd/common/settings';
-import { EtcdEndpoint } from '@quorate/server/etcd/transport/endpoint';
-import { HttpApi } from '@quorate/server/http-api/api';
-import { HttpServer, type HttpTlsOptions } from '@quorate/server/listen/server';
+import { ETCD_DEFAULTS, type EtcdSettings, formatAddress } from '@quorate/server/config';
+import {
+  type Audit,
+  type AuditEntry,
+  Budget,
+  type BudgetOptions,
+  Callers,
+  EtcdEndpoint,
+  HttpApi,
+  HttpServer,
+  type HttpTlsOptions,
+  provenUsers,
+  type RequestLimits,
+} from '@quorate/server/internal';
 import { CONDITION_TIMEOUT_MS } from '../index.js';
 
 export interface RunningEtcd {

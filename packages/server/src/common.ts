@@ -1,0 +1,23 @@
+/** An entry point for this repository's own packages: the helpers for ids, printable text, problem reports and the socket of a shared data directory. */
+
+export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
+export { checkProblems } from './common/check-problems.js';
+export { errorFields } from './common/error-fields.js';
+export { memberIdText } from './common/member-id.js';
+export { AHEAD_MS_MAX, momentAt } from './common/moments.js';
+export { printable } from './common/printable.js';
+export {
+  alarmProblems,
+  bestSurvivor,
+  givingWayProblems,
+  type LogEnd,
+  lagOf,
+  MEMBER_DIFFERS_PAGE,
+  NO_LEADER,
+  type Problem,
+  QUOTA_REMEDY,
+  quorumOf,
+  survivorRemark,
+} from './common/problems.js';
+export { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from './common/put-back.js';
+export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';

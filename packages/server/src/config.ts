@@ -1,0 +1,33 @@
+/** An entry point for this repository's own packages: the settings, and the parsers of their values. */
+
+export { type Address, formatAddress, parseAddress } from './config/address.js';
+export { type BackupConfig, backupOptions, backupSettings, checkBackupRelations } from './config/backup-settings.js';
+export type { CheckConfig } from './config/check-settings.js';
+export { formatDurationMs, parseDurationMs } from './config/duration.js';
+export { addressList, boolean, hostList, originList } from './config/kinds.js';
+export { type ConfigResult, joinedVariables, parseConfig, parseSettings, withSettingsFile } from './config/parse.js';
+export { configJson, configTable } from './config/print.js';
+export { meaningOf, readingsOfPassword, withoutFileMarks } from './config/readings.js';
+export { declaresRoot } from './config/root-relations.js';
+export type { Setting } from './config/setting.js';
+export {
+  type Config,
+  flagName,
+  KEY_BYTES_CEILING,
+  type LogLevel,
+  memberOptions,
+  type Setting,
+  type SettingKey,
+  settingKeys,
+  settings,
+  VALUE_BYTES_CEILING,
+  withDefaults,
+} from './config/settings.js';
+export { decodeLines, decodeSecret, decodeSettings, isDecoded, packingOf, TextFileError } from './config/text-file.js';
+export { checkTlsRelations } from './config/tls-relations.js';
+export type { UiConfig } from './config/ui-settings.js';
+export { bindProblem, type ListedMember, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
+export { VARIABLES } from './config/variables.js';
+export { ETCD_DEFAULTS, type EtcdSettings, TXN_OPERATIONS_CEILING } from './etcd/common/settings.js';
+export type { EtcdOptions } from './run/etcd-options.js';
+export { type AddressOffer, FOLDER_FILES, type TlsPlan, tlsPlan, USERS_CA } from './tls/plan.js';

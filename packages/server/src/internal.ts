@@ -1,0 +1,17 @@
+/** An entry point for this repository's own packages: the parts from which tests build a server. */
+
+export type { Audit, AuditEntry } from './auth/audit.js';
+export { provenUsers } from './auth/budget-users.js';
+export { Callers, nameOf } from './auth/callers.js';
+export { Jwt } from './auth/jwt.js';
+export type { RequestLimits } from './auth/request-limits.js';
+export { Budget, type BudgetOptions } from './budget/budget.js';
+export { deleteOperation, putOperation, txnOperation } from './etcd/common/translate.js';
+export { EtcdEndpoint } from './etcd/transport/endpoint.js';
+export { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from './http-api/admission.js';
+export { HttpApi } from './http-api/api.js';
+export { Health } from './http-api/health.js';
+export { statusAt } from './http-api/member-status.js';
+export { ROUTES } from './http-api/routes.js';
+export { HttpServer, type HttpServerOptions, type HttpTlsOptions } from './listen/server.js';
+export { ServerTls } from './tls/server-tls.js';

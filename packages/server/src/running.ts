@@ -1,0 +1,21 @@
+/** An entry point for this repository's own packages: the parts that start a server and watch over it. */
+
+export { DURATION_MARK, logBlockedThread } from './live/blocked-thread.js';
+export { LiveSettings } from './live/live-settings.js';
+export { METRIC_TABLES, Metrics } from './metrics/metrics.js';
+export { removeAbsentMembers } from './run/absent-members.js';
+export { joinCluster } from './run/join.js';
+export { createLog, type Log, serverLog } from './run/log.js';
+export { watchOver } from './run/member-watch.js';
+export { completeSettingAside, type Ending, foundItselfDiffering, foundItselfRemoved, setAside } from './run/rejoin.js';
+export { secureStart } from './run/secure-start.js';
+export {
+  accessOf,
+  type OpenMember,
+  type OpenStandalone,
+  type RunningServer,
+  type ServerModules,
+  startServer,
+} from './run/serve.js';
+export { traceToLog } from './run/trace-log.js';
+export { connectionsWithin, handleLimit } from './runtime/handle-limit.js';
