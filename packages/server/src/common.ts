@@ -1,4 +1,4 @@
-/** An entry point for this repository's own packages: the helpers for ids, printable text, problem reports and the socket of a shared data directory. */
+/** Internal entry point: the helpers for ids, printable text, problem reports and the socket of a shared data directory. */
 
 export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';

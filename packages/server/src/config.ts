@@ -1,4 +1,4 @@
-/** An entry point for this repository's own packages: the settings, and the parsers of their values. */
+/** Internal entry point: the settings, and the parsers of their values. */
 
 export { type Address, formatAddress, parseAddress } from './config/address.js';
 export { type BackupConfig, backupOptions, backupSettings, checkBackupRelations } from './config/backup-settings.js';
@@ -9,7 +9,6 @@ export { type ConfigResult, joinedVariables, parseConfig, parseSettings, withSet
 export { configJson, configTable } from './config/print.js';
 export { meaningOf, readingsOfPassword, withoutFileMarks } from './config/readings.js';
 export { declaresRoot } from './config/root-relations.js';
-export type { Setting } from './config/setting.js';
 export {
   type Config,
   flagName,

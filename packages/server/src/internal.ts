@@ -1,4 +1,4 @@
-/** An entry point for this repository's own packages: the parts from which tests build a server. */
+/** Internal entry point: the parts from which tests build a server. */
 
 export type { Audit, AuditEntry } from './auth/audit.js';
 export { provenUsers } from './auth/budget-users.js';

@@ -1,4 +1,4 @@
-/** An entry point for this repository's own packages: the web page's server and calls. */
+/** Internal entry point: the web page's server and calls. */
 
 export { checks } from './ui/common/arguments.js';
 export { type BareContext, stream, type Table, write } from './ui/common/call.js';

@@ -1,4 +1,4 @@
-/** An entry point for this repository's own packages: the parts that start a server and watch over it. */
+/** Internal entry point: the parts that start a server and watch over it. */
 
 export { DURATION_MARK, logBlockedThread } from './live/blocked-thread.js';
 export { LiveSettings } from './live/live-settings.js';
