@@ -1,6 +1,6 @@
 /** etcd's flags for TLS. */
 import type { TlsOptions } from '@quorate/replica';
-import { type AddressOffer, type TlsPlan, type Url } from '@quorate/server/config';
+import type { AddressOffer, TlsPlan, Url } from '@quorate/server/config';
 import type { Reader } from './reader.js';
 
 const DAYS_PER_YEAR = 365;

@@ -2,7 +2,7 @@
 import { isObject } from '@quorate/api/arguments/index';
 import { open, openStandalone } from '@quorate/replica';
 import { invalidArgument } from '@quorate/replica/starting';
-import { type Config, type EtcdOptions } from '@quorate/server/config';
+import type { Config, EtcdOptions } from '@quorate/server/config';
 import { type RunningServer, type ServerModules, serverLog, startServer } from '@quorate/server/running';
 import { openWith } from './open-member.js';
 import type { ServeModules } from './serve.js';

@@ -1,18 +1,18 @@
 /** Passes each message from a peer to the component that handles it. */
-import { type MemberId } from '@quorate/raft';
-import { type Raft } from '@quorate/raft/internal';
-import { type PeerMessage } from '../wire/index.js';
+import type { MemberId } from '@quorate/raft';
+import type { Raft } from '@quorate/raft/internal';
+import type { PeerMessage } from '../wire/index.js';
 import type { Checks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
 import type { Departure } from './members/departure.js';
-import { DirectoryMarks } from './members/directory-marks.js';
+import type { DirectoryMarks } from './members/directory-marks.js';
 import type { Priorities } from './members/priorities.js';
-import { Outbox } from './outbox.js';
+import type { Outbox } from './outbox.js';
 import type { RequestRouter } from './requests/request-router.js';
 import type { Snapshots } from './snapshots/snapshots.js';
-import { Leaderless } from './timing/leaderless.js';
+import type { Leaderless } from './timing/leaderless.js';
 
 export interface Recipients {
   readonly raft: Raft;

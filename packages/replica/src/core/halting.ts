@@ -1,11 +1,11 @@
 /** Decides from the state of a member's components whether the member must halt. */
-import { type MemberId } from '@quorate/raft';
+import type { MemberId } from '@quorate/raft';
 import type { Quarantine } from './checks/quarantine.js';
-import { type Failure } from './common/failure.js';
+import type { Failure } from './common/failure.js';
 import { isGivenUp, reasonToStop, removed } from './maintenance/stop-conditions.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
-import { Leaderless } from './timing/leaderless.js';
-import { type Parts } from './wiring.js';
+import type { Leaderless } from './timing/leaderless.js';
+import type { Parts } from './wiring.js';
 
 interface HaltingParts extends Pick<Parts, 'options' | 'raft' | 'peers' | 'requests' | 'state'> {
   readonly storeDuties: StoreDuties;

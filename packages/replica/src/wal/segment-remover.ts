@@ -1,7 +1,7 @@
 /** Removes the segments that a snapshot has made unnecessary, one request at a time. */
 import type { Disk, DiskDone } from '../seams/index.js';
 import { WAL_DIRECTORY } from './format/segment.js';
-import { type SegmentInfo } from './segment-info.js';
+import type { SegmentInfo } from './segment-info.js';
 import { inOrder, type Step } from './steps.js';
 
 export interface RemoverOwner {

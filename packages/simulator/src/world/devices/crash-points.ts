@@ -1,11 +1,11 @@
 /** Crashes a member in the middle of its work: before a disk operation or a send, or at a trace event. */
-import { type MemoryDisk, type TraceEventName, type Tracer } from '@quorate/replica/internal';
+import type { MemoryDisk, TraceEventName, Tracer } from '@quorate/replica/internal';
 import { Violation } from '../../checks/violation.js';
-import { Life } from '../life.js';
+import type { Life } from '../life.js';
 import type { Stream } from '../random.js';
 import type { CrashKind, Surroundings } from '../resident.js';
 import { GatedDisk } from './gated-disk.js';
-import { Stall } from './stall.js';
+import type { Stall } from './stall.js';
 
 /** Probability of injecting a crash when the member emits a trace event. Trace events are rare and mark error-prone state transitions. */
 const TRACE_CRASH_CHANCE = 0.03;
