@@ -48,6 +48,12 @@ export const SHOWN_BYTES = 160;
 /** Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its length u32. */
 const HEAD_BYTES = 29;
 const NOTHING = Buffer.alloc(0);
+/**
+ * The folder of a queue's groups. Its keys are written last, because a dispatcher deletes those whose jobs are missing. Their revisions give
+ * a group its order, so they come in their old order, after the keys that end in a slash and name each group's first job.
+ */
+const GROUPS = Buffer.from('/.queue/groups/');
+const SLASH = 0x2f;
 
 export function isWrite({ kind }: Difference): boolean {
   return kind !== 'leased' && kind !== 'recipe';
@@ -55,7 +61,8 @@ export function isWrite({ kind }: Difference): boolean {
 
 export class Plan {
   readonly counts: Record<Kind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
-  hasDelays = false;
+  /** Whether the batches must be written one after another. */
+  isOrdered = false;
   readonly #packed: Buffer[] = [];
   #open: Difference[] = [];
   #openBytes = 0;
@@ -63,16 +70,22 @@ export class Plan {
   /** Compares two states. `compared` is called for each key. */
   static async of(past: Keys, present: Keys, scope: Scope, compared: () => void): Promise<Plan> {
     const plan = new Plan();
+    const ofGroups: { readonly difference: Difference; readonly rank: number }[] = [];
     const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
     let [then, now] = [await next(thens), await next(nows)];
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
-      if (difference !== undefined) plan.#add(difference);
+      if (difference?.kind === 'create' && difference.key.includes(GROUPS))
+        ofGroups.push({ difference, rank: difference.key.at(-1) === SLASH ? 0 : (then as Stored).modRevision });
+      else if (difference !== undefined) plan.#add(difference);
       compared();
       if (order <= 0) then = await next(thens);
       if (order >= 0) now = await next(nows);
     }
+    ofGroups.sort((one, other) => one.rank - other.rank || one.difference.value.compare(other.difference.value));
+    for (const { difference } of ofGroups) plan.#add(difference);
+    plan.isOrdered ||= ofGroups.length > 0;
     plan.#pack();
     return plan;
   }
@@ -82,7 +95,7 @@ export class Plan {
     return this.counts.create + this.counts.change + this.counts.delete;
   }
 
-  /** The differences in ascending order of keys, in groups that each fit into a transaction. */
+  /** The differences in ascending order of keys, except for GROUPS, in batches that each fit into a transaction. */
   *batches(): Generator<readonly Difference[], undefined> {
     for (const packed of this.#packed) yield unpack(packed);
   }
@@ -96,7 +109,7 @@ export class Plan {
     const bytes = HEAD_BYTES + key.length + value.length + present.length;
     if (this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX) this.#pack();
     this.counts[kind] += 1;
-    this.hasDelays ||= difference.dueMs > 0;
+    this.isOrdered ||= difference.dueMs > 0;
     this.#open.push(difference);
     this.#openBytes += bytes;
   }

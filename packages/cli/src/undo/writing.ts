@@ -28,7 +28,7 @@ export class Unwritten {
   readonly #taken = new Set<Batch>();
 
   constructor(plan: Plan) {
-    this.atOnceMax = plan.hasDelays ? 1 : AT_ONCE_MAX;
+    this.atOnceMax = plan.isOrdered ? 1 : AT_ONCE_MAX;
     this.#batches = plan.batches();
   }
 

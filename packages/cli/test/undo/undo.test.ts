@@ -390,3 +390,20 @@ test('a delayed job comes back with the rest of its delay', async (t) => {
   const { grantedSeconds } = await store.leases.timeToLive((await store.kv.get('a/delays/later'))?.lease ?? 0n);
   assert.ok(grantedSeconds > 3_000 && grantedSeconds <= 3_601, `${grantedSeconds} s`);
 });
+
+test('a group comes back in its order, although a worker is waiting', async (t) => {
+  const { store, undo } = await started(t);
+  const [queue, runs] = [store.queue('a'), [] as unknown[]];
+  const values = Array.from({ length: 120 }, (_, value) => value);
+  await queue.addMany(values.map((value) => ({ value, id: String(999 - value), group: 'g' })));
+  const revision = await fill(store, { mark: '' });
+  await queue.destroy();
+  const done = new AbortController();
+  const working = queue.work(({ value }) => runs.push(value) === 30 && done.abort(), {
+    parallel: 4,
+    signal: done.signal,
+  });
+  assert.equal((await undo(revision, ['--yes'])).code, 0);
+  await working;
+  assert.deepEqual(runs, values.slice(0, 30));
+});

@@ -16,7 +16,7 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'attempt',
-        'claims.record(this.claim, postponed, { retryAfterMs: error.postponeMs })',
+        'claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error))',
         'finish({ claim: this.claim, job })',
       ),
     ],

@@ -91,16 +91,13 @@ export class Attempt<Type> {
     const earlier = job.failures + (job.excused ?? 0) + alone + shared;
     // Applications choose one attempt for work that must not be repeated, so no crash is excused then.
     if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
-      return await this.#fail(new Error(wasAlone ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
+      return await this.#fail(new Error(wasAlone || job.failures === 0 ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
     }
     const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
     const failed = async (error: unknown): Promise<boolean> => {
       if (!this.#isExcused(this.#conductOf(error))) return await record(error);
       if (!isJobError(error) || error.postponeMs === undefined) await claims.giveBack(this.claim);
-      else {
-        const postponed = { ...this.#storedJob(), error: messageWithCauses(error) };
-        await claims.record(this.claim, postponed, { retryAfterMs: error.postponeMs });
-      }
+      else await claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error));
       return true;
     };
     const done = ({ effects, result }: Returned): Promise<boolean> => {
@@ -203,16 +200,12 @@ export class Attempt<Type> {
     }
   }
 
-  /** The job is parsed again, because the handler may have changed its value. */
-  #storedJob(): StoredJob {
-    return withCrashes(jobIn(this.claim.stored) as StoredJob, this.claim.crashes);
-  }
-
   /** Records a failed attempt. `added` is 0 if the attempt was an earlier one, and the job has none left. */
   async #fail(error: unknown, attempt: number, added: 0 | 1): Promise<void> {
     const { store, queue, claims, onFailure, hooks } = this.#place;
     const { claim } = this;
-    const before = this.#storedJob();
+    // The job is parsed again, because the handler may have changed its value.
+    const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
     const failures = Math.max(1, before.failures + added);
     const asked = isJobError(error) ? error : undefined;
     const isLast = added === 0 || asked?.retry === false || failures >= (before.attempts ?? queue.attempts);

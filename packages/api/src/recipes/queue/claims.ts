@@ -169,12 +169,16 @@ export class Claims {
     );
   }
 
-  /** Ends a claim without counting its attempt. */
-  async giveBack(claim: Claim): Promise<void> {
-    const { alone, shared } = claim.crashes;
-    const job = alone + shared === 0 ? undefined : jobIn(claim.stored);
-    if (job === undefined) await this.#ifMine(claim, this.#releasing(claim));
-    else await this.record(claim, withCrashes(job, claim.crashes), { retryAfterMs: 0 });
+  /** Ends a claim without counting its attempt. The job then waits for `delayMs`. It is written again only if `reason` or a crash is new. */
+  async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
+    const { id, stored, crashes } = claim;
+    const job = jobIn(stored);
+    if (job === undefined || (crashes.alone + crashes.shared === 0 && (reason ?? job.error) === job.error)) {
+      await this.#ifMine(claim, [...this.#releasing(claim), ...delaying(this.#store, this.#keys, id, delayMs)]);
+      return;
+    }
+    const counted = withCrashes(job, crashes);
+    await this.record(claim, { ...counted, error: reason ?? counted.error }, { retryAfterMs: delayMs });
   }
 
   /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */
@@ -200,8 +204,7 @@ export class Claims {
     };
     const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
     const ending = [...this.#releasing(claim), ...delayOrLeave];
-    // An earlier job with this id may be kept as done, and would show again once this one has expired.
-    if (!isRetried && this.#queue.keepDoneMs !== undefined) ending.push(op.delete(keys.of(RESULTS, id)));
+    if (!isRetried) ending.push(...this.#keeping(id, undefined));
     try {
       return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {
@@ -293,15 +296,22 @@ export class Claims {
   }
 
   #finishing({ claim, job, kept }: Done, lease: bigint): readonly Operation[] {
-    const { keys, keepDoneMs: ttlMs } = this.#queue;
+    const keys = this.#keys;
     const { id } = claim;
     return [
       op.delete(keys.of('jobs', id)),
       ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
-      ...(kept === undefined || ttlMs === undefined ? [] : [op.put(keys.of(RESULTS, id), kept, { ttlMs })]),
+      ...this.#keeping(id, kept),
       ...this.#releasing(claim),
       ...leaving(keys, id, job),
     ];
+  }
+
+  /** An earlier job with the same id may still be kept, and its result must not pass for this job's. */
+  #keeping(id: string, kept: Done['kept']): readonly Operation[] {
+    const { keys, keepDoneMs: ttlMs } = this.#queue;
+    if (ttlMs === undefined) return [];
+    return [kept === undefined ? op.delete(keys.of(RESULTS, id)) : op.put(keys.of(RESULTS, id), kept, { ttlMs })];
   }
 
   #releasing({ id, company, crashes }: Claim): readonly Operation[] {

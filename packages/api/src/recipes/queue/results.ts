@@ -16,7 +16,7 @@ import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys
 const BYTES_MAX = 1024 * 1024;
 /** Milliseconds after which a waiter reads again. A client leaves a frozen member much sooner for a read than for a quiet watch. */
 const REREAD_MS = 1_000;
-const REREAD_MS_MAX = 60_000;
+const REREAD_MS_MAX = 8_000;
 
 /**
  * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept must not fail the

@@ -88,3 +88,15 @@ test("the removal of a running job reaches its handler's signal", async () => {
     [false, true],
   );
 });
+
+test('a job whose offer has lapsed does not go back to the frozen worker while the sound one is busy', async () => {
+  const store = testStore();
+  const [frozen, sound, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
+  void frozen.queue('q').work(() => {}, { parallel: 50 });
+  void sound.queue('q').work(({ value }) => wait(sound, 30).then(() => runs.push(value)));
+  await store.clock.advance(10);
+  frozen.pause();
+  await store.queue('q').addMany(Array.from({ length: 8 }, (_, value) => ({ value })));
+  await store.clock.advance(1_000);
+  assert.equal(runs.length, 8);
+});
