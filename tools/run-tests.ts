@@ -25,7 +25,7 @@ which lacks that tier's shell and signals, the portable files take its place.
   --costs         print the ten costliest files
   --write-costs   record the cost of each file in tools/tests/costs.txt
 
-TEST_SEED=N changes the seed of the random tests. Without CI=true, the long ones run a third of their rounds.`;
+TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long ones run a third of their rounds.`;
 
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {

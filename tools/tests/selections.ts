@@ -69,13 +69,16 @@ const FIRST_TIER_CLUSTERS = ['failures.', 'secure-start.', 'backup-of-three.'].m
   (part) => `system-tests/test/processes/${part}`,
 );
 
-/** The files that .ci/run leaves to `make test-all`. They take long, and mostly run other projects' programs or repeat a shorter test. */
+/** The files that .ci/run leaves to `make test-all`, because two slow cores would need more than 30 minutes with them. */
 export const LONGEST = [
   'package/applications.',
-  'deploy/chart-scaling.',
+  ...['chart-pods.', 'chart-scaling.', 'machines.'].map((part) => `deploy/${part}`),
   'every-call/every-call.',
   'foreign/clients.',
-  'browser/playground.',
+  ...['cluster.', 'frame.', 'keys.', 'playground.', 'users.'].map((part) => `system-tests/test/browser/${part}`),
+  'processes/operators-year.',
+  'member/little-memory.',
+  ...['machine.', 'memory-run.', 'seeds.'].map((part) => `simulator/test/${part}`),
 ];
 
 /** The files that also run on Node.js 24. */
