@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import { connect } from '@quorate/client';
+import { Client, connect } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { addUser, openClients, STORES } from '../../stores.js';
@@ -32,8 +32,8 @@ test("a member dispatches for a user only while that user may read and write all
   t.after(() => bert.close().then(() => opened.close()));
   for (const type of ['read', 'write'] as const)
     await root.client.auth.grantPermission('bert', type, { prefix: `${type}/` });
-  const apply = async (queue: string) => {
-    const stream = await bert.client.stream(SERVICES['quoratepb.Queue'].Dispatch);
+  const apply = async (queue: string, client = bert.client, metadata = {}) => {
+    const stream = await client.stream(SERVICES['quoratepb.Queue'].Dispatch, { metadata });
     await stream.send({ queue, lease: 1n });
     await stream.next();
     await stream.send({ wanted: 2 });
@@ -44,6 +44,10 @@ test("a member dispatches for a user only while that user may read and write all
     bert.queue('app').work(() => {}),
     { kind: 'denied' },
   );
+  const stranger = new Client(reach);
+  t.after(() => stranger.close());
+  await assert.rejects(apply('own', stranger), /user name is empty/);
+  await assert.rejects(apply('own', stranger, { token: 'wrong' }), /invalid auth token/);
   const stream = await apply('own');
   await root.client.auth.revokePermission('bert', { prefix: 'own/' });
   await root.queue('own').add(1, { id: 'secret' });

@@ -19,10 +19,10 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and n
   assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
-  // Only Authenticate is missing from the table, because logging in requires no permission.
+  // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's fleet.stores.test.ts has its callers.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
-    ['Authenticate'],
+    ['Authenticate', 'Dispatch'],
   );
 });
 
