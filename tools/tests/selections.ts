@@ -76,7 +76,8 @@ export const LONGEST = [
   'every-call/every-call.',
   'foreign/clients.',
   ...['cluster.', 'frame.', 'keys.', 'playground.', 'users.'].map((part) => `system-tests/test/browser/${part}`),
-  'processes/operators-year.',
+  ...['careless-client.', 'member-differs.', 'operators-year.'].map((part) => `processes/${part}`),
+  'processes/upgrades-from-previous.',
   'member/little-memory.',
   ...['machine.', 'memory-run.', 'seeds.'].map((part) => `simulator/test/${part}`),
 ];
