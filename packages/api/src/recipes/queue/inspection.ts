@@ -9,7 +9,16 @@ import { op } from '../../store/operations.js';
 import { firstOf } from '../results.js';
 import { Backlog } from './dispatch/backlog.js';
 import { byRank } from './dispatch/ready-jobs.js';
-import { CRASHED, jobIn, NO_ROOM_FOR_ERROR, type QueueKeys, RESULTS, type StoredJob, textOfJob } from './keys.js';
+import {
+  CRASHED,
+  crashesOf,
+  jobIn,
+  NO_ROOM_FOR_ERROR,
+  type QueueKeys,
+  RESULTS,
+  type StoredJob,
+  textOfJob,
+} from './keys.js';
 import type { QueueWorker } from './presence.js';
 
 /** A job that is done is deleted, unless its queue has `keepDoneMs`. */
@@ -117,7 +126,7 @@ export async function jobOf<Type>(
   if (job === undefined) return undefined;
   const ended = failed === undefined ? 'done' : 'failed';
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
-  const crashes = alone === undefined ? 0 : alone.version - (alone.modRevision === claim?.createRevision ? 1 : 0);
+  const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
   const optional = {
     group,

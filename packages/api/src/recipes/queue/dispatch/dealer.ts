@@ -146,6 +146,7 @@ export class Dealer {
     const entry = this.#next();
     if (entry === undefined) return false;
     const { id, modRevision } = entry;
+    // A frozen worker would otherwise get its lapsed jobs back whenever the sound workers are busy for a moment.
     if (this.#silent.has(worker) && this.#lapsed.get(id)?.has(worker)) return false;
     const permit = worker.permits === 0 ? 0 : this.#permitsOf(worker.periodMs).reserve(worker.permits, id);
     if (permit === undefined) return false;
