@@ -81,6 +81,10 @@ export class BudgetClaim implements Holder, Reader {
     return this.#parts > 0;
   }
 
+  get #isProbe(): boolean {
+    return this.#terms.isExpendable === true && this.#parent === undefined;
+  }
+
   get #who(): Who {
     return this.#memory.account?.who ?? this.#terms.who;
   }
@@ -151,10 +155,13 @@ export class BudgetClaim implements Holder, Reader {
    */
   pin(): () => void {
     let isPinned = true;
+    const mustStayCharged = !this.#isOver && !this.#isProbe;
     this.#pins += 1;
     return () => {
-      if (isPinned && --this.#pins === 0 && this.#isOver) this.#terms.pool.release(this.#memory);
+      if (!isPinned) return;
       isPinned = false;
+      if (mustStayCharged) assert(this.#memory.account !== undefined, '[G4] a charge lasts as long as its handler');
+      if (--this.#pins === 0 && this.#isOver) this.#terms.pool.release(this.#memory);
     };
   }
 
@@ -246,8 +253,7 @@ export class BudgetClaim implements Holder, Reader {
     const { ledgers, pool } = this.#terms;
     this.#isOver = true;
     // A probe gives way even while it is pinned, so that a new one always gets in.
-    const isProbe = this.#terms.isExpendable === true && this.#parent === undefined;
-    if (this.#pins === 0 || isProbe) pool.release(this.#memory);
+    if (this.#pins === 0 || this.#isProbe) pool.release(this.#memory);
     else this.#memory.enter('working');
     if (this.#slot !== undefined) ledgers.requests.release(this.#slot);
     if (this.#reader !== undefined) ledgers.unread.forget(this.#reader, this);

@@ -4,7 +4,7 @@
  *
  * The watches of a caller have an account of their own, because they last while its requests pass. They give way only to other watches.
  */
-import { assertionFailed } from '@quorate/common/assert';
+import { assert, assertionFailed } from '@quorate/common/assert';
 
 /** A caller, as far as it is proven. */
 export interface Who {
@@ -167,6 +167,8 @@ export class Pool {
       this.refusals += 1;
       return this.#reason(this.#isCapped(hold, more));
     }
+    const ceiling = (1 + this.#rules.headroom) * this.limit;
+    if (more > 0) assert(this.used + more <= ceiling, '[G2] a grant stays within the limit and its headroom');
     this.#add(hold, more);
     return undefined;
   }
@@ -229,6 +231,7 @@ export class Pool {
       // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address.
       if (victim === undefined) return mayExceed;
       if (this.recheck(victim)) continue;
+      assertMayEvict(account, victim, stalledMs);
       this.evictions += 1;
       victim.holder.evict(this.#reason(isCapped));
       if (hold.account === undefined) return false;
@@ -280,6 +283,11 @@ export class Pool {
     this.#accounts.set(key, account);
     return account;
   }
+}
+
+function assertMayEvict(asking: Account, victim: Hold, stalledMs: number): void {
+  if (victim.account?.isForWatches !== true || asking.isForWatches) return;
+  assert(victim.state === 'waiting' && victim.sinceMs <= stalledMs, '[G3] a request evicts only a stalled watch');
 }
 
 function firstOf(accounts: readonly Account[], find: (account: Account) => Hold | undefined): Hold | undefined {

@@ -4,7 +4,7 @@ import { majorityOf } from '@quorate/raft';
 import type { Circumstances, Verdict, Witness } from './verdict.js';
 
 export function assertVerdict(
-  { result, differing, stopped }: Pick<Verdict, 'result' | 'differing' | 'stopped'>,
+  { result, differing, stopped, witnesses: weight }: Pick<Verdict, 'result' | 'differing' | 'stopped' | 'witnesses'>,
   witnesses: readonly Witness[],
   { previous, isAlarmed }: Circumstances,
 ): void {
@@ -18,6 +18,7 @@ export function assertVerdict(
     if (!differing.includes(id) || previous?.differing.includes(id) === true) continue;
     const against = voters.filter((voter) => voter.hash !== undefined && voter.hash !== hash);
     assert(against.length >= quorum, '[V2] only a majority finds that a member differs');
+    assert(weight >= 2, '[V2] only two independent witnesses find that a member differs');
   }
   if (stopped === undefined || stopped === previous?.stopped) return;
   assert(previous?.stopped === undefined, '[V3] at most one member is stopped');

@@ -184,6 +184,7 @@ export class Snapshots {
       this.#owner.raft.reportSnapshot(message.to, 'failed');
       return;
     }
+    assert(!this.#owner.state().directory.differs(this.#options.memberId), '[V4] a differing member sends no snapshot');
     const state = this.#owner.state().freeze(this.#options.memberId);
     assert(
       state.metadata.index === message.snapshot.index,
