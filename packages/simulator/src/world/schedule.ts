@@ -1,13 +1,14 @@
 /** Virtual time: a queue of events, ordered by their time and then by the order of scheduling. */
-interface Scheduled {
+import { Heap, type HeapItem } from '@quorate/common/heap';
+
+interface Scheduled extends HeapItem {
   readonly atMs: number;
   readonly sequence: number;
   readonly run: () => void;
 }
 
 export class Schedule {
-  /** A binary heap: only the first event is ever removed, so events need not track their index as the common Heap's items do. */
-  readonly #heap: Scheduled[] = [];
+  readonly #heap = new Heap<Scheduled>(isBefore);
   #nowMs = 0;
   #sequence = 0;
 
@@ -19,7 +20,7 @@ export class Schedule {
   happened = 0;
 
   get pending(): number {
-    return this.#heap.length;
+    return this.#heap.size;
   }
 
   readonly after = (delayMs: number, run: () => void): void => this.at(this.#nowMs + Math.max(0, delayMs), run);
@@ -27,53 +28,21 @@ export class Schedule {
   /** Schedules an event at `atMs`, which must not be in the past. */
   at(atMs: number, run: () => void): void {
     this.#sequence += 1;
-    this.#insert({ atMs, sequence: this.#sequence, run });
+    this.#heap.add({ atMs, sequence: this.#sequence, run, heapIndex: 0 });
   }
 
   /** Runs the next event. If none is due by `untilMs`, advances the time to `untilMs` and returns false. */
   next(untilMs: number): boolean {
-    const first = this.#heap[0];
+    const first = this.#heap.first;
     if (first === undefined || first.atMs > untilMs) {
       this.#nowMs = Math.max(this.#nowMs, untilMs);
       return false;
     }
-    this.#removeFirst();
+    this.#heap.remove(first);
     this.#nowMs = first.atMs;
     this.happened += 1;
     first.run();
     return true;
-  }
-
-  #insert(scheduled: Scheduled): void {
-    const heap = this.#heap;
-    let position = heap.length;
-    heap.push(scheduled);
-    while (position > 0) {
-      const parent = (position - 1) >> 1;
-      const above = heap[parent] as Scheduled;
-      if (isBefore(above, scheduled)) break;
-      heap[position] = above;
-      position = parent;
-    }
-    heap[position] = scheduled;
-  }
-
-  #removeFirst(): void {
-    const heap = this.#heap;
-    const last = heap.pop() as Scheduled;
-    if (heap.length === 0) return;
-    let position = 0;
-    for (;;) {
-      let child = 2 * position + 1;
-      if (child >= heap.length) break;
-      const right = heap[child + 1];
-      if (right !== undefined && isBefore(right, heap[child] as Scheduled)) child += 1;
-      const below = heap[child] as Scheduled;
-      if (isBefore(last, below)) break;
-      heap[position] = below;
-      position = child;
-    }
-    heap[position] = last;
   }
 }
 
