@@ -16,10 +16,10 @@ import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-se
 import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
-/** Blocks this process for at least `durationMs`, and then up to three seconds until the condition is true. Returns the condition. */
+/** Blocks this process for at least `durationMs`, and then up to a minute until the condition is true. Returns the condition. */
 function busy(durationMs: number, condition = (): boolean => true): boolean {
   const endMs = performance.now() + durationMs;
-  while (performance.now() < endMs || (!condition() && performance.now() < endMs + 3_000));
+  while (performance.now() < endMs || (!condition() && performance.now() < endMs + 60_000));
   return condition();
 }
 
@@ -81,32 +81,34 @@ describe('connections', () => {
     const server = fork(fileURLToPath(new URL('fake-server-process.js', import.meta.url)), [answers]);
     t.after(() => server.kill());
     const [endpoint] = (await once(server, 'message')) as [string];
+    // The client counts these timeouts in intervals. Each interval fires once after a block, as in Node.js, and never otherwise, so a slow
+    // server misses no ping.
+    t.mock.timers.enable({ apis: ['setInterval'] });
+    const intervalMs = 10;
     const client = new Client({
       endpoints: [endpoint],
-      connectTimeoutMs: 100,
+      connectTimeoutMs: 50,
       keepAliveMs: 50,
       keepAliveTimeoutMs: 50,
     });
     withoutTickets(t, client);
     const first = client.kv.get('a');
     busy(200);
+    t.mock.timers.tick(intervalMs);
     assert.equal(await first, undefined);
     // Block this process past the call's deadline. The call must still succeed, because its response arrived on the socket in the meantime.
-    const putWhileBusy = async (): Promise<boolean> => {
-      busy(0, () => statSync(answers).size > 0);
-      const { size } = statSync(answers);
-      // The clock stands until the request is written, because a request that is already late is never sent.
-      const nowMs = performance.now();
-      const standing = t.mock.method(performance, 'now', () => nowMs);
-      const second = client.kv.put('a', 'b', { deadlineMs: 100 });
-      await new Promise(setImmediate);
-      standing.mock.restore();
-      const isAnswered = busy(200, () => statSync(answers).size > size);
-      await (isAnswered ? second : second.catch(() => client.kv.get('a')));
-      return isAnswered;
-    };
-    // On a loaded machine the server may miss a ping, and the request then waits for a new connection instead of being written.
-    assert.ok((await putWhileBusy()) || (await putWhileBusy()) || (await putWhileBusy()));
+    // The clock stands until the request is written, because a request that is already late is never sent.
+    const nowMs = performance.now();
+    const standing = t.mock.method(performance, 'now', () => nowMs);
+    const second = client.kv.put('a', 'b', { deadlineMs: 100 });
+    await new Promise(setImmediate);
+    standing.mock.restore();
+    assert.ok(
+      busy(200, () => statSync(answers).size > 0),
+      'the server has responded',
+    );
+    t.mock.timers.tick(intervalMs);
+    await second;
     await client.close();
     server.kill();
     await once(server, 'exit');
