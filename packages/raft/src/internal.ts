@@ -4,5 +4,6 @@
  */
 export { openRaft } from './checked-raft.js';
 export { checkInvariants, configMembers, isVoter } from './config/config-change.js';
+export type { LogPosition } from './log/log.js';
 export type { Raft } from './raft.js';
 export { suspectLeader } from './suspicion.js';

@@ -15,14 +15,14 @@ export interface CallFacts {
   readonly isRepeatedByCaller: boolean;
   /** Set for a write that a cluster of version 7 would recognise when it is repeated. */
   readonly write?: NumberedWrite | undefined;
-  /** Whether another endpoint may serve the call. */
-  readonly hasOtherEndpoints: boolean;
+  /** See CallFailure.expectsVoter. */
+  readonly expectsVoter: boolean;
 }
 
 /** Returns whether the member could not serve the call, although another member may. */
-export function isMemberUnfit(failure: CallFailure, { hasOtherEndpoints }: CallFacts): boolean {
+export function isMemberUnfit(failure: CallFailure, { expectsVoter }: CallFacts): boolean {
   const { isLocal, passes } = REFUSALS[refusalOf(failure)];
-  return isLocal && (passes === 'soon' || hasOtherEndpoints || failure.expectsVoter === true);
+  return isLocal && (passes === 'soon' || expectsVoter || failure.expectsVoter === true);
 }
 
 /** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */

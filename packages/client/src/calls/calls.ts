@@ -237,8 +237,8 @@ export class Calls {
     isRepeatable: boolean,
     write?: NumberedWrite,
   ): CallFacts {
-    const hasOtherEndpoints = this.#expectsVoter(endpoint === undefined ? NO_OPTIONS : { endpoint });
-    return { isRepeatable, isRepeatedByCaller, write, hasOtherEndpoints };
+    const expectsVoter = this.#expectsVoter(endpoint === undefined ? NO_OPTIONS : { endpoint });
+    return { isRepeatable, isRepeatedByCaller, write, expectsVoter };
   }
 
   #onSilenceOf(facts: CallFacts, requestBytes: number, { metadata }: CallOptions): OnSilence {

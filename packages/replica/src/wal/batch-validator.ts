@@ -1,6 +1,7 @@
 /** Validates each batch before the log queues it, and works out its size and whether it needs a sync. */
 import { assert, assertionFailed } from '@quorate/common/assert';
 import type { Entry, HardState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import type { DiskDone } from '../seams/index.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';
 
@@ -11,11 +12,6 @@ export interface WalBatch {
   readonly reset: { readonly index: number; readonly term: number } | undefined;
   /** Forces a sync (see Ready.mustSync). Even without this flag, a batch is synced unless it changes only the commit index. */
   readonly mustSync: boolean;
-}
-
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
 }
 
 export interface Pending {

@@ -15,8 +15,9 @@
 
 import { assert } from '@quorate/common/assert';
 import type { HardState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import type { Clock, Disk, DiskDone, DiskError, Platform } from '../seams/index.js';
-import { BatchValidator, type LogPosition, type Pending, type WalBatch } from './batch-validator.js';
+import { BatchValidator, type Pending, type WalBatch } from './batch-validator.js';
 import { FRAME_HEADER_BYTES } from './format/frame.js';
 import { FrameWriter } from './format/frame-writer.js';
 import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYTES } from './format/record.js';

@@ -14,8 +14,8 @@
  * Recovery thus either restores all acknowledged data or fails. docs/internals/disk-format.md proves this case by case.
  */
 import type { Entry, HardState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import type { Disk, Platform } from '../seams/index.js';
-import type { LogPosition } from './batch-validator.js';
 import { EntryRun } from './entry-run.js';
 import { WalError } from './format/errors.js';
 import { decodeRecords, type RecordVisitor } from './format/record.js';

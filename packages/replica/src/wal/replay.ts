@@ -8,7 +8,7 @@
  * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
 import type { Entry, HardState } from '@quorate/raft';
-import type { LogPosition } from './batch-validator.js';
+import type { LogPosition } from '@quorate/raft/internal';
 import { EntryRun } from './entry-run.js';
 import type { WalErrorCode } from './format/errors.js';
 

@@ -1,6 +1,6 @@
 /** Public interface of the log, the snapshot files and the data directory's identity. */
 
-export type { LogPosition, WalBatch } from './batch-validator.js';
+export type { WalBatch } from './batch-validator.js';
 export { WalError, type WalErrorCode } from './format/errors.js';
 export { FORMAT_VERSION, WAL_DIRECTORY } from './format/segment.js';
 export { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from './identity.js';

@@ -8,9 +8,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Entry, HardState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import { rounds } from '@quorate/testkit/common/rounds';
 import * as fc from 'fast-check';
-import type { LogPosition, Wal, WalBatch } from '../../src/wal/wal.js';
+import type { Wal, WalBatch } from '../../src/wal/wal.js';
 import { hardState, makeBatch, ORIGIN, type Recovered, recover, show, World } from './support.js';
 
 interface LogState {

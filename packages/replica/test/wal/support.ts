@@ -1,11 +1,12 @@
 /** Test helpers for the write-ahead log: a virtual disk, a scheduler that runs step by step, and a function that recovers the log. */
 import assert from 'node:assert/strict';
 import type { Entry, HardState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import type { DiskDone, DiskError } from '../../src/seams/disk.js';
 import type { RandomStream } from '../../src/seams/random.js';
 import { type DiskOperation, MemoryDisk } from '../../src/virtual/memory-disk.js';
-import type { LogPosition, RecoveredWal, Wal, WalBatch, WalOptions } from '../../src/wal/wal.js';
+import type { RecoveredWal, Wal, WalBatch, WalOptions } from '../../src/wal/wal.js';
 import { recoverWal } from '../../src/wal/wal.js';
 
 /** Mulberry32: a small generator with the same numbers everywhere. */

@@ -5,9 +5,9 @@
  * entries, plus the most recently applied entries for followers that lag slightly.
  */
 import type { Entry, InitialState } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import type { Store } from '@quorate/store';
 import type { Disk, Platform, Tracer } from '../../seams/index.js';
-import type { LogPosition } from '../../wal/batch-validator.js';
 import type { EntryRun } from '../../wal/entry-run.js';
 import { logBytes, recoverWal } from '../../wal/recovery.js';
 import { listSnapshots, readSnapshot, removeSnapshots, type SnapshotFile } from '../../wal/snapshot-file.js';

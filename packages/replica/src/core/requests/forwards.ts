@@ -30,6 +30,7 @@
  * - -1: never arrived, and refused from now on
  * - null: unknown
  */
+import type { LogPosition } from '@quorate/raft/internal';
 import type { Platform } from '../../seams/index.js';
 import { ByteWriter, type Forward, type ForwardReply, frameReader } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
@@ -60,12 +61,6 @@ export const REPLY_REASONS = {
   /** The body is one part of an `applied` reply. Such a reply is split when it is too large for one frame. */
   part: 'part',
 } as const;
-
-/** Position of the log entry that contains a command. */
-export interface LogPosition {
-  readonly index: number;
-  readonly term: number;
-}
 
 export function forwardBody(kind: ForwardKind, payload: Uint8Array): Uint8Array {
   const body = new Uint8Array(payload.length + 1);

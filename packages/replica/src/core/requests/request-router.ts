@@ -13,6 +13,7 @@
  * - The leader reports that the request has not arrived. The leader then drops any late copy.
  */
 import { type MemberId, NO_MEMBER, type ProposeResult, type Raft } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import {
   carriesTime,
   commandIn,
@@ -42,7 +43,6 @@ import {
   type ForwardKind,
   forwardBody,
   forwardKind,
-  type LogPosition,
   partsOf,
   REPLY_REASONS,
   ReplyBodies,

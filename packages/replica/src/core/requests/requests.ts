@@ -16,12 +16,12 @@
 
 import { assertionFailed } from '@quorate/common/assert';
 import type { MemberId } from '@quorate/raft';
+import type { LogPosition } from '@quorate/raft/internal';
 import { hasTicket, type LongAnswer, type Response } from '@quorate/store';
 import { type Failure, failure, noLeader, outcomeUnknown, type Result, success } from '../common/failure.js';
 import { WAITING_REQUESTS_MAX } from '../common/limits.js';
 import { NumberWindow } from '../common/number-window.js';
 import type { AdminAnswer, AdminOperation } from './admin.js';
-import type { LogPosition } from './forwards.js';
 
 interface RequestBase {
   readonly deadlineTick: number;

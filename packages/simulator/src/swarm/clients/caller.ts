@@ -40,7 +40,7 @@ const TOO_EARLY: CallFailure = answered(GRPC_CODES.UNIMPLEMENTED, 'the cluster t
 const UNKNOWN: Failure = { ok: false, code: 'outcome-unknown', outcome: 'unknown', message: 'may have been applied' };
 const REJECTED: Failure = { ok: false, code: 'busy', outcome: 'rejected', message: 'was not applied' };
 
-const A_WRITE: CallFacts = { isRepeatable: false, isRepeatedByCaller: false, hasOtherEndpoints: true };
+const A_WRITE: CallFacts = { isRepeatable: false, isRepeatedByCaller: false, expectsVoter: true };
 
 type Done = (result: Result<Response>) => void;
 
