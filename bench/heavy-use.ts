@@ -16,7 +16,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
 import type { Client, ClientOptions } from '@quorate/client';
 import { ProcessCluster } from '@quorate/testkit';
-import { unpack, type Version } from '@quorate/testkit/releases/frozen';
+import { type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url));
 const PASSWORD = 'a good password';
@@ -138,7 +138,7 @@ for (const release of values.releases.split(',')) {
   const folder = isPresent ? path.join(ROOT, 'packages', 'server') : mkdtempSync(path.join(tmpdir(), 'quorate-'));
   if (!isPresent) {
     process.once('exit', () => rmSync(folder, { recursive: true }));
-    unpack('programs', release as Version, folder);
+    unpack('programs', release as ReleaseVersion, folder);
     symlinkSync(path.join(ROOT, 'node_modules'), path.join(folder, 'node_modules'));
   }
   const programs = path.join(folder, 'dist', 'programs');

@@ -10,7 +10,7 @@
  */
 import { appendFileSync } from 'node:fs';
 import path from 'node:path';
-import { Relay, type Route } from '@quorate/cli/playground/relay';
+import { type RelayRules, TcpRelay } from '@quorate/cli/playground/relay';
 import type { ProcessCluster, ProcessMember } from '@quorate/testkit';
 
 /** Returns true if messages from the first member cannot reach the second. */
@@ -19,7 +19,7 @@ export type Cut = (from: ProcessMember, to: ProcessMember) => boolean;
 export const NO_CUT: Cut = () => false;
 
 export class PeerLinks {
-  readonly #relays = new Map<ProcessMember, Relay>();
+  readonly #relays = new Map<ProcessMember, TcpRelay>();
   /** Holds a callback for each chunk that waits. The callback lets the chunk pass unless its link is still cut. */
   readonly #waiting = new Set<() => void>();
   #cut: Cut = NO_CUT;
@@ -28,7 +28,7 @@ export class PeerLinks {
   static async of(cluster: ProcessCluster): Promise<PeerLinks> {
     const links = new PeerLinks();
     for (const member of cluster.members) {
-      const relay = await Relay.open(
+      const relay = await TcpRelay.open(
         () => Number(member.peerAddress.split(':').at(-1)),
         () => links.#routeTo(member),
       );
@@ -51,7 +51,7 @@ export class PeerLinks {
     for (const relay of this.#relays.values()) relay.close();
   }
 
-  #routeTo(to: ProcessMember): Route {
+  #routeTo(to: ProcessMember): RelayRules {
     // The sender is unknown until its handshake arrives. Until then, block the connection if any link to the receiver is cut. A connection
     // that only asks for the cluster's members sends no handshake, so its sender stays unknown.
     let senders = [...this.#relays].filter(([member]) => member !== to);
@@ -66,7 +66,7 @@ export class PeerLinks {
         this.#waiting.add(pass);
         pass();
       });
-    const onward: Route['onward'] = (chunk) => {
+    const onward: RelayRules['onward'] = (chunk) => {
       const sender = isFirst ? senders.find(([, { address }]) => chunk.includes(address)) : undefined;
       if (sender !== undefined) senders = [sender];
       isFirst = false;

@@ -1,8 +1,9 @@
-/** Checks what linters cannot: the layout of the packages, and that every cited rule and every linked page exists. */
+/** Checks what linters cannot: the layout of the packages, the names of their types, and that every cited rule and every linked page exists. */
 import { checkCitedIds } from './cited-ids.js';
 import { filesOf, ROOT, read, sources } from './files.js';
 import { layoutProblems } from './layout.js';
 import { checkLinks } from './links.js';
+import { checkTypeNames } from './type-names.js';
 
 const programs = ['packages', 'tools', 'bench'].flatMap(sources);
 const manual = filesOf('docs', '.md');
@@ -17,6 +18,7 @@ const pages = [
 ];
 const problems = [
   ...layoutProblems(),
+  ...checkTypeNames(programs, read),
   ...checkCitedIds([...programs, ...manual], read),
   ...checkLinks(ROOT, pages, programs, read),
 ];

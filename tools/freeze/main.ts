@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { frozenFile, type Part, pack, type Version } from '@quorate/testkit/releases/frozen';
+import { frozenFile, type Part, pack, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
 import { ROOT } from '../files.js';
 import { dataOf } from './data.js';
 import { namesOf } from './names.js';
@@ -19,7 +19,9 @@ function fail(problem: string): never {
 const checkout = path.resolve(process.argv[2] ?? ROOT);
 const programs = path.join(checkout, 'packages', 'server', 'dist', 'programs');
 if (!existsSync(path.join(programs, 'quorate.js'))) fail(`${checkout} is not a built checkout: run make build there`);
-const { version } = JSON.parse(readFileSync(path.join(checkout, 'package.json'), 'utf8')) as { version: Version };
+const { version } = JSON.parse(readFileSync(path.join(checkout, 'package.json'), 'utf8')) as {
+  version: ReleaseVersion;
+};
 
 const PARTS: readonly Part[] = ['programs', 'data', 'names'];
 const shown = (part: Part): string => path.relative(ROOT, frozenFile(part, version));

@@ -78,7 +78,7 @@ export type {
 } from './store/kv-options.js';
 export { type LeaseCalls, LeaseKeeper } from './store/lease-keeper.js';
 export { type GrantOptions, type Lease, Leases, type TimeToLiveOptions } from './store/leases.js';
-export { type NumberedWrite, Numbering, type Setback, type Verdict } from './store/numbering.js';
+export { type NumberedWrite, Numbering, type RetryVerdict, type Setback } from './store/numbering.js';
 export {
   type Comparison,
   type Conditions,
@@ -93,5 +93,5 @@ export {
 } from './store/operations.js';
 export type { CommitOptions, Txn } from './store/txn.js';
 export { StoreWatch, type StoreWatchOptions, type WatchOptions } from './store/watches.js';
-export { type Fence, type Guards, type Writer, Writes } from './store/writes.js';
+export { type Fence, type Guards, type TxnSender, Writes } from './store/writes.js';
 export { Store } from './store.js';

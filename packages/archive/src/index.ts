@@ -44,13 +44,13 @@ export {
 export {
   type Branch,
   type FullRecord,
-  type Leadership,
+  type LeadershipRecord,
   PART_BYTES_MAX,
   type PartRecord,
   type Rehearsal,
   type TimelineRecord,
 } from './format/records.js';
-export { type OpenOptions, openArchive, readKeyFile } from './open.js';
+export { type OpenArchiveOptions, openArchive, readKeyFile } from './open.js';
 export { type Catalog, readCatalog, readTimelines, type Timeline } from './read/catalog.js';
 export { conflictWarning, type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls } from './read/fulls.js';
 export { ancestorsOf, chooseTimeline, inheritedConflicts, missedWrites, otherTimelines } from './read/lineage.js';
@@ -64,11 +64,11 @@ export {
   type Tail,
   type Upload,
 } from './read/ownership.js';
-export type { ReadOptions, Target } from './read/plan.js';
+export type { ArchiveReadOptions, Target } from './read/plan.js';
 export { Reading } from './read/reading.js';
-export { notedDamage, restorable, type StateCheck, type Verdict } from './read/restorable.js';
-export { type LogEnd, logEnd, type Run } from './read/runs.js';
-export type { Batch } from './read/splice.js';
+export { notedDamage, type RestoreVerdict, restorable, type StateCheck } from './read/restorable.js';
+export { type LogEnd, type LogRun, logEnd } from './read/runs.js';
+export type { EntryBatch } from './read/splice.js';
 export {
   applyRetention,
   deleteTimeline,

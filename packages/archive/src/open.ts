@@ -20,7 +20,7 @@ import {
 import { Archive } from './format/archive.js';
 import { type BackupKey, parseKeys } from './format/keys.js';
 
-export interface OpenOptions {
+export interface OpenArchiveOptions {
   /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
   readonly mustExist?: boolean;
   /** Makes a directory refuse requests if it is unused, or older than the one that last held the backup. */
@@ -58,7 +58,7 @@ async function openCredentials(s3: S3Settings, env: Environment, ca: string | un
 
 async function openBucket(
   target: BackupTarget,
-  { mustExist = false, lastGeneration, env: given = process.env }: OpenOptions,
+  { mustExist = false, lastGeneration, env: given = process.env }: OpenArchiveOptions,
 ): Promise<Bucket> {
   const env = withFileVariables(given, target.s3?.variables);
   const location = checkBackupTarget(target, env);
@@ -71,7 +71,7 @@ async function openBucket(
 }
 
 /** Reads the files that the settings name, and rejects with an `invalid-setting` if one is unusable. It does not contact the bucket. */
-export async function openArchive(target: BackupTarget, options: OpenOptions = {}): Promise<Archive> {
+export async function openArchive(target: BackupTarget, options: OpenArchiveOptions = {}): Promise<Archive> {
   const archive = new Archive({ bucket: await openBucket(target, options), keys: await readKeyFile(target.keyFile) });
   return options.waiting === undefined ? archive : archive.retrying(RETRY_POLICY, systemWaiter(options.waiting));
 }

@@ -8,7 +8,7 @@ import { longestKeepMs } from './format/notes.js';
 import { type Catalog, readAlone, type Timeline } from './read/catalog.js';
 import { type Full, isFinished, isInConflict, isSuspect, isUsable, listFulls, type UsableFull } from './read/fulls.js';
 import { ancestorsOf, chooseTimeline, leftEntries } from './read/lineage.js';
-import { type Question, restorable, type StateCheck, type Verdict } from './read/restorable.js';
+import { type RestoreQuestion, type RestoreVerdict, restorable, type StateCheck } from './read/restorable.js';
 
 const FULLS_MIN = 2;
 /** Deletions at a time. The number is small, because the uploads share the connection. */
@@ -106,7 +106,11 @@ function requireKeysOf(deleted: readonly Full[]): void {
   if (unread !== undefined) throw unread;
 }
 
-async function requireRestorable(archive: Archive, remaining: Catalog, question: Question): Promise<Verdict> {
+async function requireRestorable(
+  archive: Archive,
+  remaining: Catalog,
+  question: RestoreQuestion,
+): Promise<RestoreVerdict> {
   const verdict = await restorable(archive, remaining, question);
   if (verdict.problem !== undefined) throw verdict.problem;
   return verdict;

@@ -1,13 +1,13 @@
 /** Writes made-up histories into an archive. Entry N has revision 2N, and is marked at second N. */
 import {
   Archive,
+  type ArchiveReadOptions,
   BackupKey,
   type LogEntry,
   type LogLink,
   MemoryBucket,
   type Moment,
   Reading,
-  type ReadOptions,
   readCatalog,
   type Target,
   type TimelineRecord,
@@ -92,7 +92,11 @@ export interface Restored {
 }
 
 /** Reads up to a target, and checks that the entries follow the full without a gap. */
-export async function restore(archive: Archive, target: Target = LATEST, options: ReadOptions = {}): Promise<Restored> {
+export async function restore(
+  archive: Archive,
+  target: Target = LATEST,
+  options: ArchiveReadOptions = {},
+): Promise<Restored> {
   const reading = await Reading.open(archive, await readCatalog(archive), target, options);
   let state = '';
   for await (const bytes of reading.state()) state += Buffer.from(bytes).toString();

@@ -6,7 +6,7 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import { createServer as createSecureServer } from 'node:https';
 import type { AddressInfo } from 'node:net';
 import { type TestContext, test } from 'node:test';
-import { type Issued, TestCa } from '@quorate/testkit/common/test-ca';
+import { type IssuedFiles, TestCa } from '@quorate/testkit/common/test-ca';
 import { RETRY_POLICY, RetryingBucket, systemWaiter } from '../src/bucket/retrying-bucket.js';
 import { S3Bucket } from '../src/bucket/s3-bucket.js';
 import type { S3Location } from '../src/bucket/target.js';
@@ -34,7 +34,11 @@ const cut: Reply = (response) =>
   response.writeHead(200, { 'content-length': 9 }).write('abc', () => response.destroy());
 
 /** Gives the replies in order, and repeats the last. */
-async function scripted(t: TestContext, replies: readonly Reply[], options: { timeoutMs?: number; tls?: Issued } = {}) {
+async function scripted(
+  t: TestContext,
+  replies: readonly Reply[],
+  options: { timeoutMs?: number; tls?: IssuedFiles } = {},
+) {
   const requests: IncomingMessage[] = [];
   const handle = (request: IncomingMessage, response: ServerResponse): void =>
     void (replies[requests.push(request.resume()) - 1] ?? replies.at(-1))?.(response);

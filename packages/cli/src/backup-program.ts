@@ -3,7 +3,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { addBucketCommands } from './backup/bucket-program.js';
 import type { CliIo } from './common/io.js';
-import { type ClientOptions, contextOf, type Reach, timeoutOption } from './connection/client-command.js';
+import { type ClientFlags, contextOf, type Reach, timeoutOption } from './connection/client-command.js';
 import { addUserOption, credentialsOf } from './connection/credentials.js';
 import { endpointOption } from './connection/endpoint-option.js';
 import { endpointsFrom } from './connection/endpoints.js';
@@ -18,7 +18,7 @@ interface JsonOption {
   readonly json?: boolean;
 }
 
-interface SaveFlags extends ClientOptions {
+interface SaveFlags extends ClientFlags {
   readonly overwrite?: boolean;
   readonly stale?: boolean;
 }

@@ -10,7 +10,7 @@ import { isText } from './common/argument-bytes.js';
 import { envFileOption, onlyOnce } from './common/env-file-option.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
-import { type ClientOptions, clientCommand, contextOf, examples } from './connection/client-command.js';
+import { type ClientFlags, clientCommand, contextOf, examples } from './connection/client-command.js';
 import { fallBackToDev, takeEndpointsInFront } from './connection/endpoint-option.js';
 import { neighbours } from './connection/endpoints.js';
 import { chooseLoginFirst } from './connection/login.js';
@@ -228,7 +228,7 @@ function parsePort(value: string): string {
   return value;
 }
 
-interface GetCommandOptions extends ClientOptions, PastOptions {
+interface GetCommandOptions extends ClientFlags, PastOptions {
   readonly consistency: string;
   readonly raw?: boolean;
   readonly prefix?: boolean;
@@ -244,7 +244,7 @@ function addKeys(program: Command, io: CliIo): void {
       async (
         key: string,
         value: string | undefined,
-        options: ClientOptions & { readonly create?: boolean; readonly file?: string },
+        options: ClientFlags & { readonly create?: boolean; readonly file?: string },
         self: Command,
       ) => {
         const { put: store, valueOfFile } = await import('./keys/keys.js');
@@ -291,7 +291,7 @@ function addKeys(program: Command, io: CliIo): void {
   get.addHelpText('after', '\nWith --json, a key or value that is not UTF-8 is printed as keyBase64 or valueBase64.');
   const history = clientCommand(program, 'history', 'Show when a key was changed, and by which user.')
     .argument('<key>')
-    .action(async (key: string, options: ClientOptions) => {
+    .action(async (key: string, options: ClientFlags) => {
       const { history: show } = await import('./keys/history.js');
       await show(contextOf(io, options), key);
     });
@@ -302,7 +302,7 @@ function addDel(program: Command, io: CliIo): void {
   const del = clientCommand(program, 'del', 'Delete a key.')
     .argument('<key>')
     .option('--prefix', 'all keys that begin with it, in one revision')
-    .action(async (key: string, options: ClientOptions & { readonly prefix?: boolean }) => {
+    .action(async (key: string, options: ClientFlags & { readonly prefix?: boolean }) => {
       if (options.prefix === true) {
         const { deletePrefix } = await import('./keys/removal.js');
         await deletePrefix(io, key, options);
@@ -334,14 +334,14 @@ const members = () => import('./cluster/members.js');
 function addCluster(program: Command, io: CliIo): void {
   const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.')
     .option('--strict', 'exit with 1 if there is any problem, such as a failing backup; advice on settings is none')
-    .action(async (options: ClientOptions & { readonly strict?: boolean }) => {
+    .action(async (options: ClientFlags & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
       const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';
       return status(contextOf(io, options), isTold ? [] : neighbours(io.env), options.strict);
     });
   examples(show, 'quorate status', 'quorate status --json -e localhost:8889');
   const check = clientCommand(program, 'check', 'Compare the data of all members now.', '1h').action(
-    async (options: ClientOptions) => (await import('./cluster/check.js')).check(contextOf(io, options)),
+    async (options: ClientFlags) => (await import('./cluster/check.js')).check(contextOf(io, options)),
   );
   check.addHelpText(
     'after',
@@ -349,13 +349,13 @@ function addCluster(program: Command, io: CliIo): void {
   );
   examples(check, 'quorate check', 'quorate check --json');
   const disarm = clientCommand(program, 'disarm', 'End the alarm CORRUPT, so that the members serve again.').action(
-    async (options: ClientOptions) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
+    async (options: ClientFlags) => (await import('./cluster/disarm.js')).disarm(contextOf(io, options)),
   );
   disarm.addHelpText('after', '\nThis repairs nothing. Follow docs/operating/emergencies/member-differs.md.');
   examples(disarm, 'quorate disarm');
   const transfer = clientCommand(program, 'transfer-leadership', 'Transfer leadership to another member.')
     .argument('[target]', 'id or name of the next leader (default: the member with the longest log)')
-    .action(async (target: string | undefined, options: ClientOptions) =>
+    .action(async (target: string | undefined, options: ClientFlags) =>
       (await members()).transferLeadership(contextOf(io, options), target),
     );
   examples(transfer, 'quorate transfer-leadership', 'quorate transfer-leadership node2');
@@ -364,7 +364,7 @@ function addCluster(program: Command, io: CliIo): void {
 
 function addMember(member: Command, io: CliIo): void {
   examples(
-    clientCommand(member, 'list', 'List the members.').action(async (options: ClientOptions) =>
+    clientCommand(member, 'list', 'List the members.').action(async (options: ClientFlags) =>
       (await members()).memberList(contextOf(io, options)),
     ),
     'quorate member list',
@@ -382,7 +382,7 @@ function addMember(member: Command, io: CliIo): void {
       async (
         name: string,
         peerAddress: string,
-        options: ClientOptions & { readonly clientAddress?: string; readonly promote?: boolean },
+        options: ClientFlags & { readonly clientAddress?: string; readonly promote?: boolean },
       ) => {
         const { clientAddress, promote } = options;
         return (await members()).memberAdd(contextOf(io, options), name, peerAddress, {
@@ -394,14 +394,14 @@ function addMember(member: Command, io: CliIo): void {
   examples(add, 'quorate member add node4 localhost:21004 --promote');
   const promote = clientCommand(member, 'promote', 'Make a learner a voter.')
     .argument('<member>', 'id or name')
-    .action(async (idOrName: string, options: ClientOptions) =>
+    .action(async (idOrName: string, options: ClientFlags) =>
       (await members()).memberPromote(contextOf(io, options), idOrName),
     );
   examples(promote, 'quorate member promote node4');
   const remove = clientCommand(member, 'remove', 'Remove a member, running or not.')
     .argument('<member>', 'id or name')
     .option('--rejoin', 'let the member join again if it starts with QUORATE_REJOIN')
-    .action(async (idOrName: string, options: ClientOptions & { readonly rejoin?: boolean }) =>
+    .action(async (idOrName: string, options: ClientFlags & { readonly rejoin?: boolean }) =>
       (await members()).memberRemove(contextOf(io, options), idOrName, options.rejoin),
     );
   examples(remove, 'quorate member remove node3');

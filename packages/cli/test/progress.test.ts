@@ -1,20 +1,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { CliIo } from '../src/common/io.js';
-import { Progress, type Step, withProgress } from '../src/common/progress.js';
+import { ProgressLine, type ProgressStep, withProgress } from '../src/common/progress.js';
 import { withStatusLine } from '../src/common/status-line.js';
 
 const MIB = 1024 * 1024;
 const SILENT: CliIo = { env: {}, out: () => {}, err: () => {} };
 
 /** `after` lets time pass, adds an amount, and returns the line on display. */
-function displayOf(step: Step): { progress: Progress; after: (ms: number, amount: number) => string } {
+function displayOf(step: ProgressStep): { progress: ProgressLine; after: (ms: number, amount: number) => string } {
   let nowMs = 0;
   let line = '';
   const status = (text: string): void => {
     line = text;
   };
-  const progress = new Progress({ ...SILENT, status }, step, () => nowMs);
+  const progress = new ProgressLine({ ...SILENT, status }, step, () => nowMs);
   const after = (ms: number, amount: number): string => {
     nowMs += ms;
     progress.add(amount);

@@ -26,7 +26,7 @@ export const LOG_ADVICE: string =
   'start etcd on this directory again, run `etcdctl snapshot save`, and restore that file';
 
 /** The part of the database with which the log is compared. */
-export interface Applied {
+export interface DatabasePosition {
   readonly index: number;
   readonly compactRevision: number;
   readonly leases: ReadonlySet<bigint>;
@@ -41,7 +41,7 @@ type Effect =
   | { readonly kind: 'lease'; readonly lease: bigint; readonly exists: boolean };
 
 /** Throws unless the database has all that the log in `folder` has. */
-export function requireApplied(folder: string, applied: Applied): void {
+export function requireApplied(folder: string, applied: DatabasePosition): void {
   const names = readdirSync(folder)
     .filter((name) => FILE_NAME.test(name))
     .toSorted();
@@ -60,7 +60,7 @@ export function requireApplied(folder: string, applied: Applied): void {
   if (!areIn(applied, effects)) throw ahead(applied, applied.index + effects.length);
 }
 
-function areIn(applied: Applied, effects: readonly Effect[]): boolean {
+function areIn(applied: DatabasePosition, effects: readonly Effect[]): boolean {
   const leases = new Map<bigint, boolean>();
   let { isAuthEnabled } = applied;
   for (const effect of effects) {
@@ -77,7 +77,7 @@ function areIn(applied: Applied, effects: readonly Effect[]): boolean {
   );
 }
 
-function ahead({ index }: Applied, last: number | bigint): EtcdFileError {
+function ahead({ index }: DatabasePosition, last: number | bigint): EtcdFileError {
   return new EtcdFileError(
     `its log is ahead of its database (index ${last} and ${index}), so the database may lack acknowledged writes: ${LOG_ADVICE}`,
   );

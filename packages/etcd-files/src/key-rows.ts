@@ -35,12 +35,12 @@ export function encodeRevision(revision: number, change = 0, into: Buffer = Buff
   return into;
 }
 
-export interface KeyRow extends Omit<WrittenVersion, 'order'> {
+export interface EtcdKeyRow extends Omit<WrittenVersion, 'order'> {
   readonly key: Buffer;
 }
 
 /** The key and the value in the result are views into `row`. */
-export function decodeKeyRow(row: Buffer): KeyRow {
+export function decodeKeyRow(row: Buffer): EtcdKeyRow {
   let [key, value, lease]: [Buffer, Buffer, bigint] = [NO_VALUE, NO_VALUE, NO_LEASE];
   let [createRevision, modRevision, version] = [0, 0, 0];
   for (const fields = new Fields(row); fields.next(); ) {

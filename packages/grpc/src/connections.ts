@@ -5,16 +5,16 @@
  * flushes it to the socket in one write.
  */
 import type { Socket } from 'node:net';
-import { type GrpcServerOptions, type Limits, resolveLimits } from './common/options.js';
+import { type GrpcServerOptions, resolveLimits, type ServerLimits } from './common/options.js';
 import { DeadlineWheel } from './grpc/deadline-wheel.js';
 import { MethodTable } from './grpc/method-table.js';
-import { Connection, type ConnectionOwner, type Counters } from './http2/connection.js';
+import { Connection, type ConnectionOwner, type ServerCounters } from './http2/connection.js';
 import type { HttpHandler } from './http2/http-stream.js';
 import { OutputPool } from './http2/output.js';
 import { QueuedMemory } from './http2/queued-memory.js';
 
 /** Cumulative counters since startup, plus the current numbers of connections, calls and queued bytes. */
-export interface GrpcServerStats extends Readonly<Counters> {
+export interface GrpcServerStats extends Readonly<ServerCounters> {
   readonly connections: number;
   readonly connectionsRefused: number;
   /** Open calls. */
@@ -30,7 +30,7 @@ const TICK_MS_MAX = 1000;
 const TICK_MS_MIN = 10;
 
 export class Connections implements ConnectionOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   readonly accountantOf: GrpcServerOptions['accountantOf'];
   readonly methods: MethodTable = new MethodTable();
   readonly deadlines: DeadlineWheel;
@@ -38,7 +38,7 @@ export class Connections implements ConnectionOwner {
   readonly memory: QueuedMemory = new QueuedMemory();
   /** Tick interval: a quarter of the shortest timeout, clamped to [TICK_MS_MIN, TICK_MS_MAX]. */
   readonly tickMs: number;
-  readonly counters: Counters = {
+  readonly counters: ServerCounters = {
     callsStarted: 0,
     callsRefused: 0,
     callsCancelled: 0,

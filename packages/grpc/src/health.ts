@@ -21,7 +21,7 @@ export type HealthMethod = 'Check' | 'List' | 'Watch';
 const ignoreCalls: HealthObserver = () => () => {};
 
 /** A Health.Watch call. A slow client gets only the latest status, so updates do not pile up. */
-interface Watcher {
+interface HealthWatcher {
   readonly service: string;
   readonly call: StreamCall;
   sent: ServingStatus | undefined;
@@ -30,7 +30,7 @@ interface Watcher {
 
 export class HealthService {
   readonly #statuses = new Map<string, ServingStatus>();
-  readonly #watchers = new Set<Watcher>();
+  readonly #watchers = new Set<HealthWatcher>();
 
   /**
    * Registers the health service on `server`. The status of the whole server is kept under the empty service name, and starts as
@@ -74,7 +74,7 @@ export class HealthService {
       call.end(GrpcStatus.internal, 'malformed HealthCheckRequest');
       return;
     }
-    const watcher: Watcher = { service, call, sent: undefined, isBlocked: false };
+    const watcher: HealthWatcher = { service, call, sent: undefined, isBlocked: false };
     this.#watchers.add(watcher);
     call.onCancel(() => {
       this.#watchers.delete(watcher);
@@ -87,7 +87,7 @@ export class HealthService {
     this.#send(watcher);
   }
 
-  #send(watcher: Watcher): void {
+  #send(watcher: HealthWatcher): void {
     const status = this.#statuses.get(watcher.service) ?? ServingStatus.serviceUnknown;
     if (watcher.isBlocked || watcher.sent === status) return;
     watcher.sent = status;

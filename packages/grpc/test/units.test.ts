@@ -5,8 +5,8 @@ import { type DeadlineEntry, DeadlineWheel } from '../src/grpc/deadline-wheel.js
 import { encodeStatusMessage, Metadata, toHeaderFields } from '../src/grpc/metadata.js';
 import { MethodTable } from '../src/grpc/method-table.js';
 import { parseTimeoutMs } from '../src/grpc/timeout.js';
-import { Budget, PingRule } from '../src/http2/budgets.js';
-import { ClosedStreams, Ending } from '../src/http2/closed-streams.js';
+import { PingRule, TokenBucket } from '../src/http2/budgets.js';
+import { ClosedStreams, StreamEnding } from '../src/http2/closed-streams.js';
 import { GrpcServer } from '../src/index.js';
 import { until } from './support/until.js';
 
@@ -157,7 +157,7 @@ describe('deadlines', () => {
 
 describe('budgets', () => {
   it('refill with time up to their burst', () => {
-    const budget = new Budget(10, 1000, 0);
+    const budget = new TokenBucket(10, 1000, 0);
     assert.equal(budget.take(0, 10), true);
     assert.equal(budget.take(0, 1), false);
     assert.equal(budget.take(5, 5), true);
@@ -190,12 +190,12 @@ describe('budgets', () => {
 describe('closed streams', () => {
   it('the last ones are remembered', () => {
     const closed = new ClosedStreams();
-    assert.equal(closed.ending(1), Ending.unknown);
-    closed.add(1, Ending.complete);
-    closed.add(1, Ending.resetByUs);
-    assert.equal(closed.ending(1), Ending.resetByUs);
-    for (let id = 3; id < 3 + 2 * 128; id += 2) closed.add(id, Ending.resetByPeer);
-    assert.equal(closed.ending(1), Ending.unknown);
-    assert.equal(closed.ending(3), Ending.resetByPeer);
+    assert.equal(closed.ending(1), StreamEnding.unknown);
+    closed.add(1, StreamEnding.complete);
+    closed.add(1, StreamEnding.resetByUs);
+    assert.equal(closed.ending(1), StreamEnding.resetByUs);
+    for (let id = 3; id < 3 + 2 * 128; id += 2) closed.add(id, StreamEnding.resetByPeer);
+    assert.equal(closed.ending(1), StreamEnding.unknown);
+    assert.equal(closed.ending(3), StreamEnding.resetByPeer);
   });
 });

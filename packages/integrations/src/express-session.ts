@@ -1,7 +1,7 @@
 /** The entry point `quorate/express-session`. */
 import type { Store } from '@quorate/api';
 import session, { type SessionData } from 'express-session';
-import { report, type SessionStoreOptions, Sessions } from './sessions.js';
+import { report, type SessionStoreOptions, WebSessions } from './sessions.js';
 
 export type { SessionStoreOptions } from './sessions.js';
 
@@ -9,13 +9,13 @@ const Base: typeof session.Store = session.Store;
 
 /** Keeps the sessions of express-session: `session({ store: new SessionStore(store), ... })`. */
 export class SessionStore extends Base {
-  readonly #sessions: Sessions<SessionData>;
+  readonly #sessions: WebSessions<SessionData>;
   /** The id under which each object was found or saved. Saving such an object again must not undo a logout. */
   readonly #storedAs = new WeakMap<object, string>();
 
   constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
     super();
-    this.#sessions = new Sessions(store, options);
+    this.#sessions = new WebSessions(store, options);
   }
 
   override get(id: string, callback: (error: unknown, data?: SessionData | null) => void): void {

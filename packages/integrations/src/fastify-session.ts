@@ -1,6 +1,6 @@
 /** The entry point `quorate/fastify-session`. */
 import type { Store } from '@quorate/api';
-import { report, type SessionStoreOptions, Sessions, type StoredSession } from './sessions.js';
+import { report, type SessionStoreOptions, type StoredSession, WebSessions } from './sessions.js';
 
 export type { SessionStoreOptions } from './sessions.js';
 
@@ -11,10 +11,10 @@ type WithMetadata = { readonly [METADATA]?: { readonly generation?: string } };
 
 /** Keeps the sessions of @fastify/session: `app.register(session, { store: new SessionStore(store), ... })`. */
 export class SessionStore {
-  readonly #sessions: Sessions<StoredSession>;
+  readonly #sessions: WebSessions<StoredSession>;
 
   constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
-    this.#sessions = new Sessions(store, options);
+    this.#sessions = new WebSessions(store, options);
   }
 
   // oxlint-disable-next-line no-unnecessary-type-parameters -- each application declares its own type of session

@@ -21,7 +21,7 @@ type Change<Session> = (stored: Session) => Session | undefined;
 const OPTIONS: Table<SessionStoreOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
 const DAY_MS = 86_400_000;
 
-export class Sessions<Session extends StoredSession> {
+export class WebSessions<Session extends StoredSession> {
   readonly keys: Prefixed;
   readonly #ttlMs: number;
 

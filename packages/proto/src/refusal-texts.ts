@@ -7,7 +7,7 @@ import { REFUSALS, type RefusalCode } from './refusals.js';
 import { GRPC_CODES } from './status.js';
 
 /** An error as a server sends it. */
-export interface Status {
+export interface ErrorStatus {
   readonly grpcCode: number;
   readonly message: string;
   /** The server's code for the error, which may come from a later release than this one. */
@@ -48,7 +48,7 @@ const BY_STATUS: Readonly<Record<number, RefusalCode>> = {
 };
 
 /** Returns the code that the server has sent, or else the one that the text or the gRPC status implies. */
-export function refusalOf({ grpcCode, message, refusal }: Status): RefusalCode {
+export function refusalOf({ grpcCode, message, refusal }: ErrorStatus): RefusalCode {
   if (refusal !== undefined && Object.hasOwn(REFUSALS, refusal)) return refusal as RefusalCode;
   const name = etcdErrorNameOf(message);
   if (name === 'TooManyRequests' && grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED) return 'RateLimited';
@@ -63,7 +63,7 @@ export function refusalOfInvalid(message: string): RefusalCode {
 }
 
 /** Returns the status of a watch's cancellation, which has no gRPC code of its own. Go puts a prefix before some reasons. */
-export function statusOfCancellation(reason: string, refusal: string): Status {
+export function statusOfCancellation(reason: string, refusal: string): ErrorStatus {
   const message = reason.replace(/^rpc error: code = \w+ desc = /, '') || ETCD_ERRORS.WatchCanceled.text;
   const name = message.includes(ETCD_ERRORS.NoLeader.text) ? 'NoLeader' : etcdErrorNameOf(message);
   const grpcCode = name === undefined ? GRPC_CODES.INVALID_ARGUMENT : ETCD_ERRORS[name].grpcCode;

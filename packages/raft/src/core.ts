@@ -24,20 +24,20 @@ import type { Progress } from './tracking/progress.js';
 import { ReadQueue } from './tracking/read-queue.js';
 
 /** Members that ask for pre-votes while they suspect the leader are ordered by their logs, then by the lower rank. */
-export interface Candidacy {
+export interface CandidateRank {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly rank: number;
 }
 
 /** The state of a follower that has a sign that its leader's process is gone (suspicion.ts). */
-export interface Suspicion {
+export interface LeaderSuspicion {
   /** This member's id, or Infinity if it gives way to any equal log. */
   readonly rank: number;
   /** Ticks until this member asks for pre-votes. */
   waitTicks: number;
   /** The other member that this one backs, and the tick at which that ends. */
-  rival: (Candidacy & { readonly untilTick: number }) | undefined;
+  rival: (CandidateRank & { readonly untilTick: number }) | undefined;
   /** The members that have granted this member's pre-vote. */
   readonly granted: Set<MemberId>;
 }
@@ -88,7 +88,7 @@ export class Core {
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
   campaignOrdered = false;
-  suspicion: Suspicion | undefined;
+  suspicion: LeaderSuspicion | undefined;
   /** The latest term whose leader is known not to use lease reads. */
   termWithoutLease = 0;
 

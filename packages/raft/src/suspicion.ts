@@ -12,7 +12,7 @@
  */
 import { type MemberId, NO_MEMBER, type VoteMessage, type VoteResponseMessage } from './common/types.js';
 import { voteResult } from './config/quorum.js';
-import type { Candidacy, Core, Suspicion } from './core.js';
+import type { CandidateRank, Core, LeaderSuspicion } from './core.js';
 import { campaign, mayCampaign, requestVotes } from './election.js';
 
 /** Ticks for which a member backs a rival after the rival's last request. A rival asks at each of its own ticks, which may be late. */
@@ -34,7 +34,7 @@ export function suspectLeader(core: Core, leader: MemberId, delayTicks: number):
 }
 
 /** Repeats the request, because a voter that has no sign yet drops it silently. */
-export function tickSuspicion(core: Core, suspicion: Suspicion): void {
+export function tickSuspicion(core: Core, suspicion: LeaderSuspicion): void {
   if (core.electionElapsed >= core.options.electionTicks) {
     core.suspicion = undefined;
     return;
@@ -45,7 +45,7 @@ export function tickSuspicion(core: Core, suspicion: Suspicion): void {
 }
 
 /** Returns whether to answer a pre-vote request. If this member is the better one, it asks again, now that the sender has a sign too. */
-export function backsRival(core: Core, suspicion: Suspicion, message: VoteMessage): boolean {
+export function backsRival(core: Core, suspicion: LeaderSuspicion, message: VoteMessage): boolean {
   const { lastTerm, lastIndex, from } = message;
   const claim = { lastTerm, lastIndex, rank: from };
   const own = { lastTerm: core.log.lastTerm, lastIndex: core.log.lastIndex, rank: suspicion.rank };
@@ -60,7 +60,7 @@ export function backsRival(core: Core, suspicion: Suspicion, message: VoteMessag
   return true;
 }
 
-export function countPreVote(core: Core, suspicion: Suspicion, message: VoteResponseMessage): void {
+export function countPreVote(core: Core, suspicion: LeaderSuspicion, message: VoteResponseMessage): void {
   if (!message.granted || message.term !== core.term + 1 || !isAsking(core, suspicion)) return;
   const { granted } = suspicion;
   granted.add(message.from);
@@ -68,16 +68,16 @@ export function countPreVote(core: Core, suspicion: Suspicion, message: VoteResp
   if (result === 'won') campaign(core, 'election');
 }
 
-function ask(core: Core, suspicion: Suspicion): void {
+function ask(core: Core, suspicion: LeaderSuspicion): void {
   if (isAsking(core, suspicion)) requestVotes(core, 'pre-vote');
 }
 
-function isAsking(core: Core, suspicion: Suspicion): boolean {
+function isAsking(core: Core, suspicion: LeaderSuspicion): boolean {
   if (suspicion.waitTicks > 0 || suspicion.rival !== undefined) return false;
   return core.options.priority > 0 && core.campaignDelayTicks === 0 && mayCampaign(core);
 }
 
-function isBetter(one: Candidacy, other: Candidacy): boolean {
+function isBetter(one: CandidateRank, other: CandidateRank): boolean {
   if (one.lastTerm !== other.lastTerm) return one.lastTerm > other.lastTerm;
   return one.lastIndex === other.lastIndex ? one.rank < other.rank : one.lastIndex > other.lastIndex;
 }

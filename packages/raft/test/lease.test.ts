@@ -2,20 +2,20 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, type MemberId } from '../src/index.js';
-import { Cluster } from '../src/testing/index.js';
+import { RaftCluster } from '../src/testing/index.js';
 
 const ELECTION_TICKS = 10;
 
 /** Creates three members that share a clock. Member 1 is the leader and holds a read lease. */
 function leaseHolder(): {
-  cluster: Cluster;
+  cluster: RaftCluster;
   clock: { ticks: number };
   tick: (count: number, ...ids: MemberId[]) => void;
 } {
   const clock = { ticks: 1_000.5 };
   const members = [1, 2, 3];
   const settings = { reads: 'lease', electionTicks: ELECTION_TICKS, now: () => clock.ticks } as const;
-  const cluster = new Cluster({ config: { ...EMPTY_CONFIG, voters: members }, members, settings });
+  const cluster = new RaftCluster({ config: { ...EMPTY_CONFIG, voters: members }, members, settings });
   const tick = (count: number, ...ids: MemberId[]): void => {
     for (let i = 0; i < count; i += 1) for (const id of ids) cluster.member(id).run((raft) => raft.tick());
   };

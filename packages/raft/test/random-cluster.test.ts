@@ -11,7 +11,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { rounds } from '@quorate/testkit';
 import type { ConfigChange, MemberId, RaftConfig, SingleChange } from '../src/index.js';
-import { Cluster, type TestMember } from '../src/testing/index.js';
+import { RaftCluster, type TestMember } from '../src/testing/index.js';
 
 const RUNS = rounds(300);
 const STEPS = 3_000;
@@ -53,7 +53,7 @@ interface Weather {
 }
 
 class Run {
-  readonly cluster: Cluster;
+  readonly cluster: RaftCluster;
   readonly #random: Random;
   readonly #weather: Weather;
   #slowMember = 0;
@@ -83,7 +83,7 @@ class Run {
     const voters = [1, 2, 3, 4, 5].slice(0, 1 + random.below(5));
     if (settings.reads === 'safe') this.#slowMember = 1 + random.below(5);
     const config = { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false };
-    this.cluster = new Cluster({ config, members: voters, settings });
+    this.cluster = new RaftCluster({ config, members: voters, settings });
     for (let id = voters.length + 1; id <= MEMBERS_MAX; id++) this.cluster.addEmpty(id);
   }
 

@@ -3,33 +3,33 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { EMPTY_CONFIG, type MemberId } from '../src/index.js';
 import { suspectLeader } from '../src/internal.js';
-import { Cluster } from '../src/testing/index.js';
+import { RaftCluster } from '../src/testing/index.js';
 
 const ELECTION_TICKS = 10;
 
 /** Member 1 leads in term 2, and has sent a heartbeat. */
-function led(voters: readonly MemberId[], learners: readonly MemberId[] = []): Cluster {
+function led(voters: readonly MemberId[], learners: readonly MemberId[] = []): RaftCluster {
   const members = [...voters, ...learners];
-  const cluster = new Cluster({ config: { ...EMPTY_CONFIG, voters, learners }, members, settings: {} });
+  const cluster = new RaftCluster({ config: { ...EMPTY_CONFIG, voters, learners }, members, settings: {} });
   cluster.member(1).run((raft) => raft.campaign());
   cluster.runUntilIdle();
   tick(cluster, 1);
   return cluster;
 }
 
-function tick(cluster: Cluster, ...ids: MemberId[]): void {
+function tick(cluster: RaftCluster, ...ids: MemberId[]): void {
   for (const id of ids) cluster.member(id).run((raft) => raft.tick());
   cluster.runUntilIdle();
 }
 
 /** Gives the members their signs at the same moment. */
-function sign(cluster: Cluster, ids: readonly MemberId[], delayTicks = 0): void {
+function sign(cluster: RaftCluster, ids: readonly MemberId[], delayTicks = 0): void {
   for (const id of ids) cluster.member(id).run((raft) => suspectLeader(raft.core, 1, delayTicks));
   cluster.runUntilIdle();
 }
 
 /** The term and leader of each member, as `term:leader`. */
-function views(cluster: Cluster): string {
+function views(cluster: RaftCluster): string {
   return cluster.up.map(({ raft }) => `${raft.term}:${raft.leader}`).join(' ');
 }
 
@@ -128,7 +128,7 @@ test('a sign does not move the election timeout, and ends there', () => {
 });
 
 test('a leader whose reads are always pending still tells its followers that it has no lease', () => {
-  const cluster = new Cluster({ config: { ...EMPTY_CONFIG, voters: [1, 2, 3] }, members: [1, 2, 3], settings: {} });
+  const cluster = new RaftCluster({ config: { ...EMPTY_CONFIG, voters: [1, 2, 3] }, members: [1, 2, 3], settings: {} });
   cluster.member(1).run((raft) => raft.campaign());
   cluster.runUntilIdle();
   for (const id of [2, 3]) cluster.cut(id, 1);

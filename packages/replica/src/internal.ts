@@ -7,7 +7,7 @@ export { type Beginning, type Booted, type BootOptions, boot } from './core/boot
 export {
   type BootAnswer,
   type BootstrapList,
-  type Caller,
+  type CallingPeer,
   type JoinAnswer,
   type JoiningMember,
   StartRefused,
@@ -49,5 +49,5 @@ export { type WaitingStep, walkBoot } from './virtual/walk-boot.js';
 export { WalError } from './wal/format/errors.js';
 export { SnapshotUnframer } from './wal/format/snapshot-stream.js';
 export { FORMER_IDENTITY_FILE, IDENTITY_FILE, type Identity } from './wal/identity.js';
-export { decodePeerMessage, FIRST_VERSION, VERSIONS, type Versions } from './wire/index.js';
+export { decodePeerMessage, FIRST_VERSION, VERSIONS, type VersionRange } from './wire/index.js';
 export { reportFrameKind } from './wire/reports.js';

@@ -10,7 +10,7 @@ export { deleteOperation, putOperation, txnOperation } from './etcd/common/trans
 export { EtcdEndpoint } from './etcd/transport/endpoint.js';
 export { Admission, JOIN_TOKEN_HEADER, statusTokenOf } from './http-api/admission.js';
 export { HttpApi } from './http-api/api.js';
-export { Health } from './http-api/health.js';
+export { HealthChecks } from './http-api/health.js';
 export { statusAt } from './http-api/member-status.js';
 export { ROUTES } from './http-api/routes.js';
 export { HttpServer, type HttpServerOptions, type HttpTlsOptions } from './listen/server.js';

@@ -4,15 +4,15 @@ import { test } from 'node:test';
 import { MemoryDisk } from '@quorate/replica/internal';
 import { run, SeededRandom } from '../src/index.js';
 import { damageDisk } from '../src/world/devices/damage.js';
-import { Inbox } from '../src/world/inbox.js';
+import { FrameInbox } from '../src/world/inbox.js';
 import { PLAN_NAMES } from '../src/world/scenario.js';
-import { Schedule } from '../src/world/schedule.js';
+import { EventQueue } from '../src/world/schedule.js';
 
 const bytes = (...values: readonly number[]): Uint8Array => Uint8Array.from(values);
 
 test('frames pass, wait until they are let go, and come again in their order', () => {
   const delivered: number[] = [];
-  const inbox = new Inbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
+  const inbox = new FrameInbox((_from, _channel, frame) => void delivered.push(frame[0] ?? -1));
   inbox.frame(1, 'append', bytes(1));
   inbox.remember();
   inbox.delay((_from, channel) => channel === 'append');
@@ -34,7 +34,7 @@ function fail(error: Error | undefined): void {
 
 /** Creates a disk with two used log segments, one preallocated segment and an identity file. */
 function diskOfAMember(): MemoryDisk {
-  const schedule = new Schedule();
+  const schedule = new EventQueue();
   const random = new SeededRandom(1);
   const disk = new MemoryDisk({ schedule: schedule.after, random: random.stream('disk') });
   const settle = (): void => {

@@ -7,7 +7,7 @@ import { test } from 'node:test';
 import { type Command, encodeCommand, putOf, type Store } from '@quorate/store';
 import type { Guests } from '../src/swarm/clients/guests.js';
 import { plainScenarioOf, runInSteps } from '../src/swarm/run.js';
-import type { Member } from '../src/world/member.js';
+import type { SimulatedMember } from '../src/world/member.js';
 import type { World } from '../src/world/world.js';
 
 const SEED = 2;
@@ -34,13 +34,13 @@ const FLIPS: Readonly<Record<string, (store: Store) => unknown>> = {
 /** Plants the data, flips the bit, and replaces the data directory of a member that is stopped for repair. */
 function saboteur(world: World, flip: (store: Store) => unknown, isLeader: boolean, story: string[]): Guests {
   const { members, scenario, schedule } = world;
-  let victim: Member | undefined;
+  let victim: SimulatedMember | undefined;
   const look = (): void => {
     const { leader } = world;
     const isFormed = world.config?.voters.length === members.length;
     if (victim === undefined && leader !== undefined && isFormed) {
       if (members.every(({ replica }) => replica?.state.store.auth.users.has('planted'))) {
-        victim = members.find((member) => (member === leader) === isLeader) as Member;
+        victim = members.find((member) => (member === leader) === isLeader) as SimulatedMember;
         world.rules.mayDiffer = true;
         flip(victim.replica?.state.store as Store);
         story.push('flipped');

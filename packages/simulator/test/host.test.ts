@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { TestMember } from '@quorate/raft/testing';
-import { type Answer, Host, type HostOwner } from '../src/machine/host.js';
+import { type Answer, type HostOwner, MachineHost } from '../src/machine/host.js';
 
 function nothing(): void {}
 
@@ -16,7 +16,7 @@ test('a proposal is not refused when a later one takes its index, because anothe
   };
   let term = 1;
   const member = { id: 1, up: true, raft: { hasReady: () => false }, run: () => ({ accepted: true, index: 5, term }) };
-  const host = new Host(owner as unknown as HostOwner, member as unknown as TestMember);
+  const host = new MachineHost(owner as unknown as HostOwner, member as unknown as TestMember);
   const answers: Answer[] = [];
   assert.ok(host.propose(Uint8Array.of(1), (answer) => answers.push(answer)));
   term = 3;

@@ -5,13 +5,13 @@
 import { clockContract, randomContract } from '@quorate/testkit';
 import { SkewedClock } from '../src/world/devices/skewed-clock.js';
 import { SeededRandom } from '../src/world/random.js';
-import { Schedule } from '../src/world/schedule.js';
+import { EventQueue } from '../src/world/schedule.js';
 
 randomContract('seeded', () => new SeededRandom(5));
 
 for (const ownTickMs of [10, 7, 13]) {
   clockContract(`virtual, a tick of 10 ms takes ${ownTickMs} ms`, () => {
-    const schedule = new Schedule();
+    const schedule = new EventQueue();
     const pass = async (): Promise<void> => {
       schedule.after(2, () => {});
       schedule.next(schedule.nowMs + 10);

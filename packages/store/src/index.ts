@@ -17,7 +17,7 @@ export { carriesTime, isRenewal, putsWithTtl, stampTime, TIME_MS_MAX } from './c
 export { PLAIN_PUT_HEAD, PlainPutReader } from './codec/plain-put.js';
 export { decodeResponse, encodeResponse } from './codec/response.js';
 export type { HeldHistory } from './history/held-history.js';
-export { type HistoryOptions, type HistoryScan, historyScan, revisionInSlices } from './history/history-scan.js';
+export { type HistoryScan, type HistoryScanOptions, historyScan, revisionInSlices } from './history/history-scan.js';
 export { EVERY_KEY_FROM, isInRange } from './keyspace/cursor.js';
 export { LEASE_OVERHEAD_BYTES, LEASE_TTL_SECONDS_MAX, LEASES_MAX } from './keyspace/leases.js';
 export * from './model/auth-types.js';

@@ -65,7 +65,7 @@ import { isFewEnough, type LongAnswer, type WalkNow } from './read/long-response
 import { checkRevision, nextSlice, type RangeInSlices, readRange, slicesThrough } from './read/range.js';
 import { RangeWalk } from './read/range-walk.js';
 import type { ReadView } from './read/read-view.js';
-import type { FrozenState } from './snapshot/frozen-state.js';
+import type { FrozenStoreState } from './snapshot/frozen-state.js';
 import { EMPTY_STATE, type LoadedState, StoreLoader } from './snapshot/loader.js';
 import { FrozenStore, hashSnapshot, StateHasher, type StoreHash } from './snapshot/snapshot.js';
 import type { Applied } from './write/applied.js';
@@ -79,7 +79,7 @@ import { isUnhindered, runPlainPut } from './write/plain-put.js';
 import type { RevisionDates } from './write/revision-dates.js';
 import { scansTooMuch } from './write/scans.js';
 import { choosePath, isReadOnly, TXN_OPERATIONS_MAX, validateOperation } from './write/txn.js';
-import { NO_EVENTS, refusal, refused, Writer } from './write/writer.js';
+import { KeyspaceWriter, NO_EVENTS, refusal, refused } from './write/writer.js';
 
 /** Highest revision that a `raise-revision` command may request. The limit leaves enough higher revisions for the lifetime of any store. */
 export const REVISION_MAX: number = 2 ** 52;
@@ -319,7 +319,7 @@ export class Store extends LeaseQueries {
     return applied;
   }
 
-  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: Writer): Applied {
+  #write(operation: PutOperation | DeleteOperation | TxnOperation, writer: KeyspaceWriter): Applied {
     const invalid = validateOperation(operation, this.#txnOperationsMax) ?? this.#control.alarmAgainst(operation);
     if (invalid !== undefined) return refused(invalid);
     let response: Response;
@@ -343,11 +343,11 @@ export class Store extends LeaseQueries {
     return { response, events, isPartial, deferred, hasTooManyResults, hasTooManyEvents, walks };
   }
 
-  #writer(limits: WriteLimits | undefined, resultsMax = Infinity, walkNow?: WalkNow, kept?: KeptReads): Writer {
+  #writer(limits: WriteLimits | undefined, resultsMax = Infinity, walkNow?: WalkNow, kept?: KeptReads): KeyspaceWriter {
     const watchedWithin = this.collectEvents ? this.watchedWithin : undefined;
     const { keyspace, eventsMax, deferredKeysMin, revision, compactRevision } = this;
     const demand = { watchedWithin, eventsMax, deferredKeysMin, resultsMax, walkNow, kept };
-    return new Writer(keyspace, revision, compactRevision, limits, demand, this.#markedKeysMin, this.#control);
+    return new KeyspaceWriter(keyspace, revision, compactRevision, limits, demand, this.#markedKeysMin, this.#control);
   }
 
   /**
@@ -414,7 +414,7 @@ export class Store extends LeaseQueries {
     return scansTooMuch(operation, this.keyspace, this.clusterVersion) ? refusal('too-many-operations') : undefined;
   }
 
-  #transaction(writer: Writer, operation: TxnOperation): Response {
+  #transaction(writer: KeyspaceWriter, operation: TxnOperation): Response {
     const refused = this.#scanRefusal(operation);
     if (refused !== undefined) return refused;
     const path = choosePath(operation, this.keyspace);
@@ -517,7 +517,7 @@ export class Store extends LeaseQueries {
     return writer.walks === undefined ? response : { response, walks: writer.walks };
   }
 
-  #query(operation: TxnOperation, writer: Writer): Response {
+  #query(operation: TxnOperation, writer: KeyspaceWriter): Response {
     if (!isReadOnly(operation)) throw new Error('a transaction that may write is a command');
     const invalid = validateOperation(operation, this.#txnOperationsMax);
     return invalid === undefined ? this.#transaction(writer, operation) : refusal(invalid);
@@ -539,7 +539,7 @@ export class Store extends LeaseQueries {
     return new BrowseView(this.#platform, this, this.#control.rights);
   }
 
-  #state(root: Node): FrozenState {
+  #state(root: Node): FrozenStoreState {
     return {
       root,
       versions: this.keyspace.versions,

@@ -4,7 +4,7 @@ export { isOwnFailure, OWN_FAILURE, spoil, spoilt } from './common/any-value.js'
 export { compiled } from './common/compiled.js';
 export { installerEnvironment } from './common/installer.js';
 export { rounds } from './common/rounds.js';
-export { type Issued, TestCa } from './common/test-ca.js';
+export { type IssuedFiles, TestCa } from './common/test-ca.js';
 export { userWorld } from './common/user-world.js';
 export { WORKSPACES } from './common/workspaces.js';
 export { type ContractClock, clockContract } from './contracts/clock.js';

@@ -1,5 +1,5 @@
 /** The failure of a gRPC call, and what it says about the request's outcome. */
-import { refusalOf, type Status } from '@quorate/proto/refusal-texts';
+import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Outcome } from './errors.js';
 
@@ -8,7 +8,7 @@ export { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES } from '@quorate/proto';
 export { sessionLostMessage } from '@quorate/proto/tickets';
 
 /** The failure of a call. */
-export interface CallFailure extends Status {
+export interface CallFailure extends ErrorStatus {
   /**
    * How far the request got:
    * - `unsent`: no server accepted the request.

@@ -14,7 +14,9 @@ export const CONFLICT: unique symbol = Symbol('conflict');
  * One attempt. Before its commit, it gives `mayCommit` the names of what it has both read and changed. If that returns false, other callers
  * are waiting for one of these, and the attempt ends as a conflict.
  */
-export type Attempt<Result> = (mayCommit: (names: readonly string[]) => boolean) => Promise<Result | typeof CONFLICT>;
+export type ContendedAttempt<Result> = (
+  mayCommit: (names: readonly string[]) => boolean,
+) => Promise<Result | typeof CONFLICT>;
 
 /** Milliseconds after which a turn no longer holds up the next caller. Its function may hang, always lose, or wait for that very caller. */
 const TURN_MS_MAX = 1_000;
@@ -45,7 +47,7 @@ export class Contention {
   }
 
   /** Runs `attempt` until it has no conflict. The attempt itself must fail once the bounds in `left` are reached. */
-  async run<Result>(left: () => Bounds, attempt: Attempt<Result>): Promise<Result> {
+  async run<Result>(left: () => Bounds, attempt: ContendedAttempt<Result>): Promise<Result> {
     let names: readonly string[] = [];
     const first = await attempt((contended) => {
       names = contended;

@@ -16,7 +16,7 @@ const STRICT_DECODER = new TextDecoder('utf-8', { fatal: true });
 type FieldType = 'string' | 'number' | 'boolean';
 
 /** The type of each field. */
-export type Fields<Value> = { readonly [Name in keyof Value]-?: FieldType };
+export type FieldTypes<Value> = { readonly [Name in keyof Value]-?: FieldType };
 
 /** Returns undefined if the bytes are too many, or are not JSON. */
 export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX): unknown {
@@ -48,7 +48,7 @@ export function clipped(text: string, charsMax: number = TEXT_CHARS_MAX): string
 /** Copies the fields that have the right type. Returns undefined if one of the `needed` fields has not. */
 export function fieldsOf<Value>(
   record: unknown,
-  fields: Fields<Value>,
+  fields: FieldTypes<Value>,
   needed: readonly (keyof Value)[],
 ): Value | undefined {
   const copy: Record<string, unknown> = {};

@@ -10,14 +10,14 @@ export interface TlsFile {
   readonly content: Buffer | string;
 }
 
-export type Purpose = 'serverAuth' | 'clientAuth';
+export type CertificatePurpose = 'serverAuth' | 'clientAuth';
 
 const CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 const ENCRYPTED_KEY = /-----BEGIN ENCRYPTED PRIVATE KEY-----|Proc-Type: 4,ENCRYPTED/;
 const SEQUENCE = 0x30;
 
 /** Object identifier of each purpose, as text and in DER. */
-const PURPOSES: Readonly<Record<Purpose, { readonly id: string; readonly der: string }>> = {
+const PURPOSES: Readonly<Record<CertificatePurpose, { readonly id: string; readonly der: string }>> = {
   serverAuth: { id: '1.3.6.1.5.5.7.3.1', der: '06082b06010505070301' },
   clientAuth: { id: '1.3.6.1.5.5.7.3.2', der: '06082b06010505070302' },
 };
@@ -66,13 +66,13 @@ export function checkPair(cert: TlsFile, key: TlsFile, passphrase?: string): Ret
   throw new Error(`${cert.name} with ${key.name} cannot be used: the key does not belong to the certificate`);
 }
 
-export function isFitFor(certificate: X509Certificate, purpose: Purpose): boolean {
+export function isFitFor(certificate: X509Certificate, purpose: CertificatePurpose): boolean {
   // Node.js calls the extended key usage `keyUsage`. A certificate without that extension is fit for any purpose.
   return (certificate.keyUsage as readonly string[] | undefined)?.includes(PURPOSES[purpose].id) ?? true;
 }
 
 /** Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is fit. */
-export function unfitness(name: string, certificate: X509Certificate, purpose: Purpose): string | undefined {
+export function unfitness(name: string, certificate: X509Certificate, purpose: CertificatePurpose): string | undefined {
   if (isFitFor(certificate, purpose)) return undefined;
   return `${name} is not for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
 }

@@ -11,7 +11,7 @@ import { withCaller } from '../common/stacks.js';
 import type { BasicStore } from '../store/basic-store.js';
 import type { Codec } from './codecs.js';
 import { deadlineOf } from './deadline.js';
-import { type Change, follow } from './follow.js';
+import { type FollowedChange, follow } from './follow.js';
 import { warn } from './retry.js';
 
 export interface CacheOptions {
@@ -188,7 +188,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
-  async *#changes(signal: AbortSignal): AsyncGenerator<Change, void, undefined> {
+  async *#changes(signal: AbortSignal): AsyncGenerator<FollowedChange, void, undefined> {
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
         yield* follow(this.#store, { prefix: this.#prefix }, { signal });
@@ -207,7 +207,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);
   }
 
-  async #apply({ state, revision, events }: Change): Promise<void> {
+  async #apply({ state, revision, events }: FollowedChange): Promise<void> {
     if (events === undefined) {
       const [values, refused] = [new Map<string, Value>(), new Map<string, StoreError>()];
       for (const { key, value } of state.values()) await this.#read(key, value, values, refused);

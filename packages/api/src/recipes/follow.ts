@@ -13,11 +13,11 @@ import type { BasicStore } from '../store/basic-store.js';
 import { isGap, persist } from './retry.js';
 
 /** Key-value pairs, indexed by idOf(key). */
-export type State = ReadonlyMap<string, KeyValue>;
+export type FollowedKeys = ReadonlyMap<string, KeyValue>;
 
-export interface Change {
+export interface FollowedChange {
   /** All keys after the change. The map is reused and mutated by later changes. */
-  readonly state: State;
+  readonly state: FollowedKeys;
   /** Revision up to which the state is complete. */
   readonly revision: number;
   /**
@@ -51,7 +51,7 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   store: BasicStore,
   keys: Given,
   { signal, deadlineMs = Infinity, left, revision: startRevision = 0, keysOnly = false }: FollowOptions = {},
-): AsyncGenerator<Change, void, undefined> {
+): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
   const ends = linked(signal, left, store.closing);
   let readAt = startRevision;
@@ -88,7 +88,7 @@ function* changes(
   state: Map<string, KeyValue>,
   events: readonly WatchEvent[],
   keysOnly: boolean,
-): Generator<Change, void, undefined> {
+): Generator<FollowedChange, void, undefined> {
   for (let begin = 0; begin < events.length; ) {
     const revision = events[begin]?.keyValue.modRevision ?? 0;
     let end = begin;

@@ -38,12 +38,12 @@ const RELEASED = new StoreError('lock-lost', 'rejected', 'the lock was released'
 const GUARDED_AFTER_MS = 1_000;
 const NO_LIMIT = {};
 
-export interface Entry extends Pick<Hold, 'name' | 'key' | 'revision'> {
+export interface WaitingKey extends Pick<Hold, 'name' | 'key' | 'revision'> {
   readonly keyBytes: Uint8Array;
   readonly lease: PooledLease;
 }
 
-export class Place {
+export class HeldKey {
   readonly name: string;
   readonly key: string;
   readonly revision: number;
@@ -60,7 +60,7 @@ export class Place {
   /** The error that says that somebody else has deleted the key. */
   #deletion: StoreError | undefined;
 
-  constructor(store: BasicStore, { name, key, revision, keyBytes, lease }: Entry) {
+  constructor(store: BasicStore, { name, key, revision, keyBytes, lease }: WaitingKey) {
     this.name = name;
     this.key = key;
     this.revision = revision;

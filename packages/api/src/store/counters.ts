@@ -6,7 +6,7 @@ import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
 import type { UpdateOptions } from './kv-options.js';
 import { op } from './operations.js';
-import type { Guards, Writer } from './writes.js';
+import type { Guards, TxnSender } from './writes.js';
 
 interface Addition {
   readonly by: number;
@@ -15,11 +15,11 @@ interface Addition {
 }
 
 export class Counters {
-  readonly #writes: Writer;
+  readonly #writes: TxnSender;
   /** For each key, the increments that are waiting for the in-flight write to complete. */
   readonly #waiting = new Map<string, Addition[]>();
 
-  constructor(writes: Writer) {
+  constructor(writes: TxnSender) {
     this.#writes = writes;
   }
 
@@ -73,7 +73,11 @@ export class Counters {
 /**
  * Runs an increment, append or merge and returns the new value. A repeated call with the same `once` id returns the first call's result.
  */
-export async function newValue(writes: Writer, operation: Operation, options: CallOptions & Guards): Promise<Buffer> {
+export async function newValue(
+  writes: TxnSender,
+  operation: Operation,
+  options: CallOptions & Guards,
+): Promise<Buffer> {
   const transaction = { compare: [], success: [operation], failure: [], note: { text: operation } };
   const { results, first } = await writes.run(transaction, options);
   if (first !== undefined) return first.value;

@@ -42,7 +42,7 @@ import {
 } from './kv-options.js';
 import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js';
 import { Txn } from './txn.js';
-import type { GuardedResult, Guards, Writer } from './writes.js';
+import type { GuardedResult, Guards, TxnSender } from './writes.js';
 
 /** Most keys in one request of getMany(). This is etcd's default limit on the operations of a transaction. */
 const REQUEST_KEYS_MAX = 128;
@@ -65,12 +65,12 @@ export class Kv {
   }
 
   readonly #backend: Backend;
-  readonly #writes: Writer;
+  readonly #writes: TxnSender;
   readonly #dialect: Dialect;
   readonly #counters: Counters;
 
   /** Created by a Store. */
-  constructor(backend: Backend, writes: Writer, dialect: Dialect = COMMON) {
+  constructor(backend: Backend, writes: TxnSender, dialect: Dialect = COMMON) {
     this.#backend = backend;
     this.#writes = writes;
     this.#dialect = dialect;

@@ -5,7 +5,7 @@ import { ownBytes } from '../arguments/checks.js';
 import { Gatherer, mayShare } from '../common/gatherer.js';
 import { BasicStore } from './basic-store.js';
 import { Extension } from './extension.js';
-import type { Writer } from './writes.js';
+import type { TxnSender } from './writes.js';
 
 export interface LimitCheck {
   /** A bucket's key, or the prefix of a window's keys. */
@@ -23,7 +23,7 @@ type Answer = number | undefined;
 const GATHERED_MAX = 32;
 
 export class LimitChecks {
-  readonly #writes: Writer;
+  readonly #writes: TxnSender;
   readonly #change: Change;
   readonly #extension: Extension;
   readonly #gatherer: Gatherer<LimitCheck, Answer>;

@@ -34,7 +34,7 @@ export type Setback =
  * - `fail`: the attempt's own error is the write's.
  * - `unknown`: the write fails with an unknown outcome, whatever that error says.
  */
-export type Verdict = 'resend' | 'retry' | 'fail' | 'unknown';
+export type RetryVerdict = 'resend' | 'retry' | 'fail' | 'unknown';
 
 class Session {
   readonly id: number;
@@ -174,7 +174,7 @@ export class NumberedWrite {
     if (this.#session !== undefined) this.#numbering.accepted();
   }
 
-  failed(setback: Setback): Verdict {
+  failed(setback: Setback): RetryVerdict {
     const session = this.#session;
     switch (setback.kind) {
       case 'unknown':

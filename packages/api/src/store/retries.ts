@@ -5,7 +5,7 @@ import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import { openingIn } from '@quorate/proto/tickets';
 import { type CallFailure, outcomeOf } from '../common/call-failures.js';
-import type { NumberedWrite, Setback, Verdict } from './numbering.js';
+import type { NumberedWrite, RetryVerdict, Setback } from './numbering.js';
 
 /** The facts about a call that the decisions depend on. */
 export interface CallFacts {
@@ -48,7 +48,7 @@ export function setbackOf(failure: CallFailure, call: CallFacts): Setback {
 }
 
 export interface Decision {
-  readonly verdict: Verdict;
+  readonly verdict: RetryVerdict;
   /** The call's failure if no further attempt gets a response. */
   readonly failure: CallFailure;
 }

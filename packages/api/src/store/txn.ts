@@ -7,7 +7,7 @@ import { checks } from '../arguments/kinds.js';
 import { isUint8Array } from '../arguments/values.js';
 import { showCallers } from '../common/stacks.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
-import { GUARDS, type Guards, type Writer } from './writes.js';
+import { GUARDS, type Guards, type TxnSender } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
 
@@ -24,14 +24,14 @@ export class Txn {
     showCallers(Txn.prototype);
   }
 
-  readonly #writes: Writer;
+  readonly #writes: TxnSender;
   readonly #dialect: Dialect;
   readonly #compare: Condition[] = [];
   readonly #success: Operation[] = [];
   readonly #failure: Operation[] = [];
 
   /** Created by Store.txn(). */
-  constructor(writes: Writer, dialect: Dialect = COMMON) {
+  constructor(writes: TxnSender, dialect: Dialect = COMMON) {
     this.#writes = writes;
     this.#dialect = dialect;
   }

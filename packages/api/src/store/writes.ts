@@ -86,11 +86,11 @@ const REMEMBERED_MS = 600_000;
 const [TRUE, FALSE] = ['1', '0'];
 
 /** Sends a transaction with its guards. */
-export interface Writer {
+export interface TxnSender {
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult>;
 }
 
-export class Writes implements Writer {
+export class Writes implements TxnSender {
   /** @internal */
   readonly contention: Contention;
   readonly #backend: Backend;

@@ -4,16 +4,16 @@ import { join } from 'node:path';
 import { readSettingFile } from './setting-file.js';
 import { type Environment, invalidSetting, type S3Settings } from './target.js';
 
-export interface Credentials {
+export interface BucketCredentials {
   readonly accessKeyId: string;
   readonly secretAccessKey: string;
   readonly sessionToken?: string;
 }
 
 /** Returns the current credentials. */
-export type CredentialSource = () => Promise<Credentials>;
+export type CredentialSource = () => Promise<BucketCredentials>;
 
-export function checkedCredentials(source: string, id: unknown, secret: unknown, token: unknown): Credentials {
+export function checkedCredentials(source: string, id: unknown, secret: unknown, token: unknown): BucketCredentials {
   const word = (what: string, value: unknown): string => {
     if (value === undefined || value === '') throw invalidSetting(`the ${what} for S3 is missing from ${source}`);
     // A header that cannot be sent would be quoted by the error of Node.js.
@@ -47,7 +47,7 @@ function linePairs(text: string, source: string, profile: string, isRequired: bo
 }
 
 /** Reads Amazon's credentials file, lines such as `AWS_ACCESS_KEY_ID=...`, or the JSON that Amazon's tools print. */
-export function parseCredentials(text: string, source: string, profile: string, isRequired = false): Credentials {
+export function parseCredentials(text: string, source: string, profile: string, isRequired = false): BucketCredentials {
   const pairs = text.trimStart().startsWith('{')
     ? jsonPairs(text, source)
     : linePairs(text, source, profile, isRequired);

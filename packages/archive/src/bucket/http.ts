@@ -11,7 +11,7 @@ const AGENT = { keepAlive: true, timeout: 4000 };
 const PLAIN = new Agent(AGENT);
 const SECURE = new SecureAgent(AGENT);
 
-export interface HttpRequest {
+export interface BucketRequest {
   readonly method: string;
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
@@ -24,7 +24,7 @@ export interface HttpRequest {
   readonly signal: AbortSignal | undefined;
 }
 
-export interface HttpResponse {
+export interface BucketResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** Undefined if the body exceeds its limit. */
@@ -47,7 +47,7 @@ async function bodyOf(response: IncomingMessage, bytesMax: number): Promise<Buff
   return whole?.subarray(0, bytes) ?? Buffer.concat(pieces);
 }
 
-export async function send(options: HttpRequest): Promise<HttpResponse> {
+export async function send(options: BucketRequest): Promise<BucketResponse> {
   const { method, url, headers, body, ca, timeoutMs, signal } = options;
   const common = { method, headers, timeout: timeoutMs, signal };
   const outgoing =

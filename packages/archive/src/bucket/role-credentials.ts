@@ -3,8 +3,8 @@
  * variable spells out is ever asked.
  */
 import { BucketError } from '../common/errors.js';
-import { type CredentialSource, type Credentials, checkedCredentials, parseCredentials } from './credentials.js';
-import { type HttpRequest, send } from './http.js';
+import { type BucketCredentials, type CredentialSource, checkedCredentials, parseCredentials } from './credentials.js';
+import { type BucketRequest, send } from './http.js';
 import { element, failureOf } from './s3-responses.js';
 import { readSettingFile } from './setting-file.js';
 import { type Environment, invalidSetting } from './target.js';
@@ -17,7 +17,7 @@ const RENEWAL_PAUSE_MS = 10_000;
 const LIFETIME_MS = 900_000;
 
 interface Grant {
-  readonly credentials: Credentials;
+  readonly credentials: BucketCredentials;
   readonly expiration: string | undefined;
 }
 
@@ -83,7 +83,7 @@ function container(env: Environment): Fetch | undefined {
 }
 
 async function ask(
-  request: Pick<HttpRequest, 'method' | 'url' | 'headers' | 'body'>,
+  request: Pick<BucketRequest, 'method' | 'url' | 'headers' | 'body'>,
   ca: string | undefined,
 ): Promise<string> {
   const failed = (problem: string): string => `${request.url.origin} gave no credentials: ${problem}`;
@@ -106,10 +106,10 @@ async function ask(
 
 /** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
 function renewing(fetch: () => Promise<Grant>, dateMs: () => number): CredentialSource {
-  let held: { readonly credentials: Credentials; readonly expiresMs: number } | undefined;
+  let held: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
   let dueMs = 0;
-  let running: Promise<Credentials> | undefined;
-  const renew = async (): Promise<Credentials> => {
+  let running: Promise<BucketCredentials> | undefined;
+  const renew = async (): Promise<BucketCredentials> => {
     try {
       const { credentials, expiration = '' } = await fetch();
       held = { credentials, expiresMs: Date.parse(expiration) || dateMs() + LIFETIME_MS };

@@ -8,7 +8,7 @@ import { BucketError } from '../common/errors.js';
 import { THREAD_POOL } from '../common/work.js';
 import type { Bucket, ListedFile } from './bucket.js';
 import type { CredentialSource } from './credentials.js';
-import { type HttpResponse, send } from './http.js';
+import { type BucketResponse, send } from './http.js';
 import { failureOf, parseListing } from './s3-responses.js';
 import type { S3Location } from './target.js';
 
@@ -148,7 +148,7 @@ export class S3Bucket implements Bucket {
   }
 
   /** Returns a success, or the 404 of a file that does not exist. */
-  async #attempt({ method, what, path, body, bytesMax = 0, signal }: Call): Promise<HttpResponse> {
+  async #attempt({ method, what, path, body, bytesMax = 0, signal }: Call): Promise<BucketResponse> {
     signal?.throwIfAborted();
     const url = new URL(this.#location.base + path);
     const headers = await this.#sign(method, url, body, what);

@@ -1,7 +1,7 @@
 /** Reads S3's two kinds of XML, listings and errors. Both are flat, so patterns suffice. */
 import type { BucketErrorKind } from '../common/errors.js';
 import type { ListedFile } from './bucket.js';
-import type { HttpResponse } from './http.js';
+import type { BucketResponse } from './http.js';
 
 const ENTITIES: Readonly<Record<string, string>> = { amp: '&', lt: '<', gt: '>', quot: '"', apos: "'" };
 const CODE_POINT_MAX = 0x10ffff;
@@ -50,14 +50,14 @@ const ADVICE: Readonly<Record<string, string>> = {
 /** Codes of faults that pass, although their status blames the request. */
 const PASSING: readonly string[] = ['RequestTimeout', 'BadDigest', 'IncompleteBody', 'OperationAborted'];
 
-export interface Failure {
+export interface S3Failure {
   readonly kind: BucketErrorKind;
   readonly code: string | undefined;
   readonly problem: string;
 }
 
 /** Describes a response that is not a success. The server's own message is left out, because servers quote credentials in it. */
-export function failureOf({ status, headers, body }: HttpResponse): Failure {
+export function failureOf({ status, headers, body }: BucketResponse): S3Failure {
   const xml = body?.toString() ?? '';
   const code = /^[A-Za-z.]{1,60}$/.exec(element(xml, 'Code') ?? '')?.[0];
   const region = /^[a-z\d-]{1,30}$/.exec(element(xml, 'Region') ?? String(headers['x-amz-bucket-region'] ?? ''))?.[0];

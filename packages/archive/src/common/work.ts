@@ -18,7 +18,7 @@ const QUALITY = 1;
 /** Room for the output of an input that does not shrink. With it, zlib fills one buffer and need not join several. */
 const SLACK_BYTES = 1024;
 
-export class Work {
+export class ArchiveWork {
   /** The size up to which compressing at once costs less than the handover to a thread. */
   readonly #inlineBytesMax: number;
 
@@ -81,6 +81,6 @@ export class Work {
   }
 }
 
-export const THREAD_POOL: Work = new Work(64 * 1024);
+export const THREAD_POOL: ArchiveWork = new ArchiveWork(64 * 1024);
 /** Uses neither threads nor timers, so that a simulation is deterministic. */
-export const INLINE: Work = new Work(Infinity);
+export const INLINE: ArchiveWork = new ArchiveWork(Infinity);

@@ -1,7 +1,7 @@
 /** The envelope of log files, parts and `done`: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
 import { createHash } from 'node:crypto';
 import { damaged, fileError } from '../common/errors.js';
-import { TAG_BYTES, type Work } from '../common/work.js';
+import { type ArchiveWork, TAG_BYTES } from '../common/work.js';
 import { type BackupKey, KEY_ID_BYTES } from './keys.js';
 
 export const FORMAT = 1;
@@ -25,7 +25,7 @@ export const ENVELOPE_BYTES: number = HEADER_BYTES + TAG_BYTES;
 export interface Sealer {
   /** The first key writes. Without keys, nothing is encrypted. */
   readonly keys: readonly BackupKey[];
-  readonly work: Work;
+  readonly work: ArchiveWork;
   readonly randomBytes: (count: number) => Uint8Array;
 }
 

@@ -4,7 +4,7 @@ import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
 import { damaged } from '../common/errors.js';
 import { type Moment, TIME_MS_MAX } from '../common/moment.js';
-import { SLICE_BYTES, type Work } from '../common/work.js';
+import { type ArchiveWork, SLICE_BYTES } from '../common/work.js';
 import { type LogRef, logName, parseLogName } from './names.js';
 
 /** The limit of a log file's content. Writers aim far lower, but one entry can be large. */
@@ -60,7 +60,7 @@ function encodeHead({ clusterVersion, previous, marks }: LogContent): Uint8Array
   return head;
 }
 
-export async function encodeLog(work: Work, ref: LogRef, log: LogContent): Promise<Uint8Array> {
+export async function encodeLog(work: ArchiveWork, ref: LogRef, log: LogContent): Promise<Uint8Array> {
   const { entries, previous } = log;
   const problem = marksProblem(log.marks, ref);
   assert(problem === undefined, problem ?? '');
@@ -101,7 +101,7 @@ function decodeLink(reader: ByteReader, ref: LogRef): LogLink | undefined {
 }
 
 /** The entries' data are views of `bytes`. */
-export async function decodeLog(work: Work, ref: LogRef, bytes: Uint8Array): Promise<LogContent> {
+export async function decodeLog(work: ArchiveWork, ref: LogRef, bytes: Uint8Array): Promise<LogContent> {
   const malformed = (problem: string): Error => damaged(logName(ref), problem);
   const reader = new ByteReader({ malformed, truncated: () => malformed('its content ends early') }, bytes);
   const count = ref.last - ref.first + 1;

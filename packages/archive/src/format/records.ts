@@ -40,7 +40,7 @@ export interface PartRecord {
   readonly contentBytes: number;
 }
 
-export interface Leadership {
+export interface LeadershipRecord {
   /** The writer of the leader's log files. A second full at one index has another. */
   readonly writer: string;
   /** The timeline's last index in the bucket when the leader began. */
@@ -57,7 +57,7 @@ export interface FullRecord extends Moment {
   readonly stateHash: string;
   readonly parts: readonly PartRecord[];
   /** Release 0.6.0 writes none. */
-  readonly leadership?: Leadership;
+  readonly leadership?: LeadershipRecord;
 }
 
 /** A successful rehearsal of a restore. `timeMs` is the time of the rehearsal, and the other fields are the state that it reached. */

@@ -9,7 +9,7 @@ import type { Rehearsal, TimelineRecord } from '../format/records.js';
 import { type Fork, findForks } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
 import { mayBeOfCopy } from './ownership.js';
-import { gapsIn, type IndexRange, listRuns, type Run } from './runs.js';
+import { gapsIn, type IndexRange, type LogRun, listRuns } from './runs.js';
 
 export interface Timeline {
   readonly id: string;
@@ -17,7 +17,7 @@ export interface Timeline {
   readonly record: TimelineRecord | undefined;
   readonly children: readonly string[];
   readonly fulls: readonly Full[];
-  readonly runs: readonly Run[];
+  readonly runs: readonly LogRun[];
   /** Entries after the oldest full that no log file has. */
   readonly gaps: readonly IndexRange[];
   readonly forks: readonly Fork[];

@@ -6,7 +6,7 @@ import { ArchiveError, asProblem } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
 import type { LogEntry } from '../format/log-file.js';
 import { type LogRef, parseLogName } from '../format/names.js';
-import type { IndexRange, Run } from './runs.js';
+import type { IndexRange, LogRun } from './runs.js';
 
 export interface Fork {
   /** The first entry that differs. */
@@ -38,7 +38,12 @@ export async function readToCompare(
 }
 
 /** Yields the files of a run that have entries in `range`. */
-async function* filesOf(archive: Archive, run: Run, range: IndexRange, signal?: AbortSignal): AsyncGenerator<LogFile> {
+async function* filesOf(
+  archive: Archive,
+  run: LogRun,
+  range: IndexRange,
+  signal?: AbortSignal,
+): AsyncGenerator<LogFile> {
   for await (const file of archive.listLogs(run.lastFile.timeline, range.first - 1, signal)) {
     if (file.writer !== run.writer) continue;
     const read = await readToCompare(archive, file, signal);
@@ -57,7 +62,12 @@ function differenceOf(one: LogFile, other: LogFile): Fork | undefined {
 }
 
 /** Compares an overlap up to its first difference. That is cheap: a harmless overlap is short, and a fork differs early. */
-async function compare(archive: Archive, earlier: Run, later: Run, signal?: AbortSignal): Promise<Fork | undefined> {
+async function compare(
+  archive: Archive,
+  earlier: LogRun,
+  later: LogRun,
+  signal?: AbortSignal,
+): Promise<Fork | undefined> {
   const range = { first: later.first, last: Math.min(earlier.last, later.last) };
   const ones = filesOf(archive, earlier, range, signal);
   const others = filesOf(archive, later, range, signal);
@@ -78,9 +88,9 @@ async function compare(archive: Archive, earlier: Run, later: Run, signal?: Abor
 }
 
 /** Returns the forks in the order of their indexes. `runs` are in the order of their first entries. */
-export async function findForks(archive: Archive, runs: readonly Run[], signal?: AbortSignal): Promise<Fork[]> {
+export async function findForks(archive: Archive, runs: readonly LogRun[], signal?: AbortSignal): Promise<Fork[]> {
   const forks: Fork[] = [];
-  let open: Run[] = [];
+  let open: LogRun[] = [];
   for (const run of runs) {
     open = open.filter(({ last }) => last >= run.first);
     for (const earlier of open) {
@@ -119,7 +129,7 @@ export interface Side {
  */
 export async function chooseSide(
   archive: Archive,
-  { runs, forks }: { readonly runs: readonly Run[]; readonly forks: readonly Fork[] },
+  { runs, forks }: { readonly runs: readonly LogRun[]; readonly forks: readonly Fork[] },
   chosen: readonly string[],
   signal?: AbortSignal,
 ): Promise<Side> {

@@ -12,14 +12,14 @@ import type { Notes } from '../format/notes.js';
 import type { FullRecord } from '../format/records.js';
 import { type Fork, readToCompare } from './forks.js';
 import { type Full, isFinished, isUsable, listFulls } from './fulls.js';
-import type { Run } from './runs.js';
+import type { LogRun } from './runs.js';
 
 const FILES_COMPARED_MAX = 100;
 /** Number of entries at the end of each file that are compared. */
 const ENTRIES_COMPARED_MAX = 1_000;
 
 /** `unproven`: nothing contradicts this cluster's history, but a copy could have written the same. */
-export type Owner = 'own' | 'copy' | 'unproven';
+export type TimelineOwner = 'own' | 'copy' | 'unproven';
 
 /** An index that a leader has reported as uploaded. */
 export interface Upload {
@@ -55,7 +55,7 @@ export interface Tail {
 
 interface Listing {
   readonly fulls: readonly Full[];
-  readonly runs: readonly Run[];
+  readonly runs: readonly LogRun[];
   readonly forks: readonly Fork[];
   readonly notes: Notes;
 }
@@ -73,7 +73,12 @@ export async function readTail(
 }
 
 /** Decides who has written the last files of a timeline. An empty timeline is the cluster's own. */
-export async function ownerOf(archive: Archive, tail: Tail, own: OwnHistory, signal: AbortSignal): Promise<Owner> {
+export async function ownerOf(
+  archive: Archive,
+  tail: Tail,
+  own: OwnHistory,
+  signal: AbortSignal,
+): Promise<TimelineOwner> {
   const { log, fulls, lastIndex } = tail;
   if (lastIndex > own.appliedIndex()) return 'copy';
   const logIndex = log?.last ?? 0;
@@ -94,7 +99,7 @@ async function ownerOfLog(
   { log, file: last }: Tail,
   own: OwnHistory,
   signal: AbortSignal,
-): Promise<Owner> {
+): Promise<TimelineOwner> {
   if (log === undefined || last === undefined) return 'unproven';
   let file = last instanceof ArchiveError ? await readToCompare(archive, log, signal) : last;
   for (let count = 1; !(file instanceof ArchiveError); count += 1) {
@@ -165,7 +170,7 @@ export function isUnproven({ index }: Pick<Full, 'index'>, { unprovenIndex }: No
  *
  * The sign is that another leader went on from where the full's leader had found the timeline, or had left its log.
  */
-export function mayBeOfCopy(full: Full, runs: readonly Run[], fulls: readonly Full[]): boolean {
+export function mayBeOfCopy(full: Full, runs: readonly LogRun[], fulls: readonly Full[]): boolean {
   const { index } = full;
   const known = knownTo(full, runs);
   const others = fulls.filter((other) => isUsable(other) && leaderOf(other) !== leaderOf(full));
@@ -180,7 +185,7 @@ export function mayBeOfCopy(full: Full, runs: readonly Run[], fulls: readonly Fu
 }
 
 /** The last index that the full's leader had found or uploaded. Release 0.6.0 does not say what it found. */
-function knownTo(full: Full, runs: readonly Run[]): number | undefined {
+function knownTo(full: Full, runs: readonly LogRun[]): number | undefined {
   const own = runs.filter(({ writer, first }) => writer === leaderOf(full) && first <= full.index);
   const indexes = [...own.map(({ last }) => last), full.record?.leadership?.foundIndex ?? []].flat();
   return indexes.length === 0 ? undefined : Math.max(...indexes);

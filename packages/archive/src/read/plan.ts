@@ -26,7 +26,7 @@ export type Target =
   | { readonly kind: 'time'; readonly timeMs: number }
   | { readonly kind: 'revision'; readonly revision: number };
 
-export interface ReadOptions {
+export interface ArchiveReadOptions {
   /** Id of the timeline. The default is the one that chooseTimeline() returns. */
   readonly timeline?: string | undefined;
   /** The writers to follow at forks. */
@@ -80,7 +80,7 @@ function describeTarget(target: Target): string {
 }
 
 /** A target before a timeline began belongs to the parent, even past the branch: the parent was the cluster at that time. */
-function timelineFor(catalog: Catalog, target: Target, options: ReadOptions): Timeline {
+function timelineFor(catalog: Catalog, target: Target, options: ArchiveReadOptions): Timeline {
   const id = options.timeline;
   const named = id === undefined ? chooseTimeline(catalog) : catalog.timelines.find((timeline) => timeline.id === id);
   if (named === undefined) {
@@ -115,7 +115,7 @@ function fullFor(
   timeline: Timeline,
   fulls: readonly Full[],
   target: Target,
-  { full: name, writers = [] }: ReadOptions,
+  { full: name, writers = [] }: ArchiveReadOptions,
 ): UsableFull {
   const candidates = fulls.filter((full) => name === undefined || full.name === name);
   if (name !== undefined && !candidates.some(isFinished)) {
@@ -236,7 +236,7 @@ export async function planRead(
   archive: Archive,
   catalog: Catalog,
   target: Target,
-  options: ReadOptions,
+  options: ArchiveReadOptions,
 ): Promise<Plan> {
   const { writers = [], signal } = options;
   const known = new Set(

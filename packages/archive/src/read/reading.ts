@@ -12,8 +12,16 @@ import { ENVELOPE_BYTES } from '../format/envelope.js';
 import { type LogRef, logFolder, logName, parseLogName, partName } from '../format/names.js';
 import { isEvidence } from '../format/notes.js';
 import type { Catalog, Timeline } from './catalog.js';
-import { isAfter, type Plan, type PlannedLog, planRead, type ReadOptions, type Target, withoutFull } from './plan.js';
-import { type Batch, Splice } from './splice.js';
+import {
+  type ArchiveReadOptions,
+  isAfter,
+  type Plan,
+  type PlannedLog,
+  planRead,
+  type Target,
+  withoutFull,
+} from './plan.js';
+import { type EntryBatch, Splice } from './splice.js';
 
 export class Reading {
   /** The timeline that holds the target. It may be an ancestor of the requested one. */
@@ -31,7 +39,7 @@ export class Reading {
   /** True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never arrived. */
   isPastEnd = false;
   /** The batch whose mark is the first after the target's time. A mark dates only the last entry, so others may precede the target. */
-  straddling: Batch | undefined;
+  straddling: EntryBatch | undefined;
   readonly #archive: Archive;
   readonly #plan: Plan;
   readonly #target: Target;
@@ -51,7 +59,12 @@ export class Reading {
   }
 
   /** Chooses the files. It reads no part and no entries yet. */
-  static async open(archive: Archive, catalog: Catalog, target: Target, options: ReadOptions = {}): Promise<Reading> {
+  static async open(
+    archive: Archive,
+    catalog: Catalog,
+    target: Target,
+    options: ArchiveReadOptions = {},
+  ): Promise<Reading> {
     return new Reading(archive, await planRead(archive, catalog, target, options), target, options.signal);
   }
 
@@ -72,7 +85,7 @@ export class Reading {
   }
 
   /** Yields the entries after the full. For a revision, the last batch may go past the target, and the caller stops within it. */
-  async *log(): AsyncGenerator<Batch> {
+  async *log(): AsyncGenerator<EntryBatch> {
     const target = this.#target;
     const hasRevision = (): boolean => target.kind === 'revision' && this.reached.revision >= target.revision;
     if (hasRevision()) return;
@@ -106,7 +119,7 @@ export class Reading {
   }
 
   /** Yields the ordinary entries after `moment`, up to the first mark with a higher revision. Overlapping files may repeat an entry. */
-  async *entriesAtRevision(moment: Moment): AsyncGenerator<Batch['entries'][number]> {
+  async *entriesAtRevision(moment: Moment): AsyncGenerator<EntryBatch['entries'][number]> {
     for (const file of this.#plan.files.filter(({ through }) => through > moment.index)) {
       const { entries, marks } = await this.#archive.readLog(file, this.#signal);
       const next = marks.find(({ revision }) => revision > moment.revision);
@@ -149,7 +162,7 @@ export class Reading {
   }
 
   /** Yields all planned entries, and then throws if the timeline is known to have had more. */
-  async *#batches(): AsyncGenerator<Batch> {
+  async *#batches(): AsyncGenerator<EntryBatch> {
     const { files } = this.#plan;
     const splice = new Splice(files, momentOf(this.full), this.full.term);
     const load = (file: PlannedLog, signal: AbortSignal): Promise<Uint8Array> =>

@@ -8,13 +8,13 @@ import { type ArchiveError, asProblem, damaged } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
 import { parseLogName } from '../format/names.js';
 import type { Catalog, Timeline } from './catalog.js';
-import type { ReadOptions } from './plan.js';
+import type { ArchiveReadOptions } from './plan.js';
 import { Reading } from './reading.js';
 
 /** Reads a full's state, and rejects with an ArchiveError if it was damaged before its files were sealed. */
 export type StateCheck = (reading: Reading) => Promise<unknown>;
 
-export interface Question extends ReadOptions {
+export interface RestoreQuestion extends ArchiveReadOptions {
   /** `listed` rests on names, records and notes. `read` also fetches every file that the restore uses, and checks its content. */
   readonly evidence: 'listed' | 'read';
   /** Used for the evidence `read`. The default checks only the files. */
@@ -23,7 +23,7 @@ export interface Question extends ReadOptions {
   readonly isFullAlone?: boolean;
 }
 
-export interface Verdict {
+export interface RestoreVerdict {
   /** The error that the restore would end with. */
   readonly problem: ArchiveError | undefined;
   /** Undefined if the restore could not even begin. */
@@ -51,7 +51,11 @@ function knownDamage({ timeline, full }: Reading, withLog: boolean): ArchiveErro
 }
 
 /** Rejects only if the bucket fails. */
-export async function restorable(archive: Archive, catalog: Catalog, question: Question): Promise<Verdict> {
+export async function restorable(
+  archive: Archive,
+  catalog: Catalog,
+  question: RestoreQuestion,
+): Promise<RestoreVerdict> {
   let reading: Reading | undefined;
   try {
     const full = catalog.timelines.flatMap(({ fulls }) => fulls).find(({ name }) => name === question.full)?.record;

@@ -12,7 +12,7 @@ export interface IndexRange {
 }
 
 /** Log files of one writer that follow each other without a gap. */
-export interface Run extends IndexRange {
+export interface LogRun extends IndexRange {
   readonly writer: string;
   readonly files: number;
   readonly bytes: number;
@@ -21,7 +21,7 @@ export interface Run extends IndexRange {
 }
 
 /** Adds a run to its writer's runs, none of which may end later. */
-function add(byWriter: Map<string, Run[]>, added: Run): void {
+function add(byWriter: Map<string, LogRun[]>, added: LogRun): void {
   const runs = byWriter.get(added.writer) ?? [];
   byWriter.set(added.writer, runs);
   let run = added;
@@ -33,8 +33,8 @@ function add(byWriter: Map<string, Run[]>, added: Run): void {
   runs.push(run);
 }
 
-async function runsIn(archive: Archive, timeline: string, range: IndexRange, signal: AbortSignal): Promise<Run[]> {
-  const byWriter = new Map<string, Run[]>();
+async function runsIn(archive: Archive, timeline: string, range: IndexRange, signal: AbortSignal): Promise<LogRun[]> {
+  const byWriter = new Map<string, LogRun[]>();
   for await (const file of archive.listLogs(timeline, range.first - 1, signal)) {
     const { writer, first, last, bytes } = file;
     if (last > range.last) break;
@@ -50,18 +50,18 @@ export async function listRuns(
   indexes: readonly number[],
   signal: AbortSignal | undefined,
   after = 0,
-): Promise<Run[]> {
+): Promise<LogRun[]> {
   const step = Math.ceil(indexes.length / LISTINGS_MAX);
   const ends = [...indexes.filter((_index, at) => at > 0 && at % step === 0), Infinity];
   const ranges = ends.map((last, at) => ({ first: (ends[at - 1] ?? after) + 1, last }));
   const pieces = await mapInParallel(ranges, (range, each) => runsIn(archive, timeline, range, each), signal);
-  const byWriter = new Map<string, Run[]>();
+  const byWriter = new Map<string, LogRun[]>();
   for (const run of pieces.flat()) add(byWriter, run);
   return [...byWriter.values()].flat().toSorted((one, other) => one.first - other.first);
 }
 
 /** Returns the entries after `start` and up to `end` that no run has. */
-export function gapsIn(runs: readonly Run[], start: number, end: number): IndexRange[] {
+export function gapsIn(runs: readonly LogRun[], start: number, end: number): IndexRange[] {
   const gaps: IndexRange[] = [];
   let covered = start;
   for (const { first, last } of [...runs, { first: end + 1, last: end }]) {

@@ -10,7 +10,7 @@ import type { PlannedLog } from './plan.js';
 const HASHES_MAX = 1024;
 
 /** The entries up to one mark. */
-export interface Batch {
+export interface EntryBatch {
   readonly entries: readonly LogEntry[];
   /** The state after the last entry. Its time is never before that of the batch before. */
   readonly moment: Moment;
@@ -58,7 +58,7 @@ export class Splice {
   }
 
   /** Takes the next planned file, and returns its new entries. Throws a `fork` with its last good moment if the file does not fit. */
-  add(file: LogFile): Batch[] {
+  add(file: LogFile): EntryBatch[] {
     const { through } = this.#planned[this.#added++] as PlannedLog;
     this.#checkLink(file);
     for (const used of this.#used) checkOverlap(used, file, through);
@@ -78,7 +78,7 @@ export class Splice {
     throw fork(file, read.writer, `continues another version of ${previous.name} than the bucket holds`, read.before);
   }
 
-  #batchesOf(file: LogFile, through: number): Batch[] {
+  #batchesOf(file: LogFile, through: number): EntryBatch[] {
     const { entries, first, clusterVersion } = file;
     const upTo = (index: number): LogEntry[] => entries.slice(this.#covered + 1 - first, index + 1 - first);
     // Terms never fall in one history, and equal indexes have equal terms.
@@ -90,7 +90,7 @@ export class Splice {
         `does not continue entry ${this.#covered}, which has term ${this.#term}`,
         this.#moment,
       );
-    const batches: Batch[] = [];
+    const batches: EntryBatch[] = [];
     for (const mark of file.marks) {
       if (mark.index <= this.#covered || mark.index > through) continue;
       // A new leader's clock may be behind.

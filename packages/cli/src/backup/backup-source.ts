@@ -27,11 +27,11 @@ export interface BackupSource {
   /** This member alone, for requests to the HTTP API. */
   readonly reach: Reach;
   /** The backup must satisfy each of these. Empty with `stale`. */
-  readonly proofs: readonly Proof[];
+  readonly proofs: readonly BackupExpectation[];
 }
 
 /** A current backup is of this cluster, and has at least this revision. */
-export type Proof = Pick<ResponseHeader, 'clusterId' | 'revision'>;
+export type BackupExpectation = Pick<ResponseHeader, 'clusterId' | 'revision'>;
 
 /** Time for a member to prove that it is current. It is long enough for an election. */
 const PROOF_TIMEOUT_MS = 10_000;
@@ -77,7 +77,10 @@ export async function chooseSource(options: SourceOptions): Promise<BackupSource
   }
 }
 
-async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 'reach'>): Promise<readonly Proof[]> {
+async function proveCurrent({
+  client,
+  reach,
+}: Pick<BackupSource, 'client' | 'reach'>): Promise<readonly BackupExpectation[]> {
   try {
     // The list of alarms is the linearizable read that needs no permission on a key, and that no alarm forbids.
     const { header } = await client.call(SERVICES['etcdserverpb.Maintenance'].Alarm, { action: 'GET' });
@@ -97,7 +100,7 @@ async function proveCurrent({ client, reach }: Pick<BackupSource, 'client' | 're
 }
 
 /** Returns undefined for the member list of an earlier release, which names no revision. */
-function proofIn(memberList: string): Proof | undefined {
+function proofIn(memberList: string): BackupExpectation | undefined {
   const { clusterId, revision } = JSON.parse(memberList) as { readonly clusterId?: number; readonly revision?: number };
   return clusterId === undefined || revision === undefined ? undefined : { clusterId: BigInt(clusterId), revision };
 }

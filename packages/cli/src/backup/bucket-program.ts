@@ -6,7 +6,7 @@ import type { CliIo } from '../common/io.js';
 import { atOption, TIME_HELP } from '../common/moment.js';
 import { examples } from '../connection/client-command.js';
 import type { ListFlags, PruneFlags, VerifyFlags } from './bucket-commands.js';
-import type { RestoreFlags } from './bucket-restore.js';
+import type { BucketRestoreFlags } from './bucket-restore.js';
 
 const TIMELINE = 'the timeline, if the prefix holds several (default: the one without children)';
 
@@ -57,7 +57,7 @@ function addRestore(backup: Command, io: CliIo): void {
     .option('--writer <id...>', 'the writer to follow where the timeline has a fork')
     .option('--full <name>', 'start from this full snapshot, if a newer one is damaged')
     .addHelpText('after', TIME_HELP)
-    .action(async (flags: RestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
+    .action(async (flags: BucketRestoreFlags) => (await import('./bucket-restore.js')).restoreBackup(io, flags));
   examples(
     command,
     'quorate backup restore --env-file node1.env --latest',

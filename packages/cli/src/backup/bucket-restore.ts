@@ -17,10 +17,10 @@ import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
-import { type Progress, withProgress } from '../common/progress.js';
+import { type ProgressLine, withProgress } from '../common/progress.js';
 import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from './bucket.js';
 
-export interface RestoreFlags extends BucketFlags {
+export interface BucketRestoreFlags extends BucketFlags {
   readonly at?: number;
   readonly revision?: number;
   readonly latest?: boolean;
@@ -40,7 +40,7 @@ const ALIVE =
   'the cluster that writes this backup is still running, and the restored data lacks its later writes: to move that cluster, stop it and ' +
   'restore again';
 
-export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<void> {
+export async function restoreBackup(io: CliIo, flags: BucketRestoreFlags): Promise<void> {
   const target = targetOf(flags);
   const config = bucketSettings(io, flags, ['raftStoreDir', 'raftNodeId', 'raftAddress', 'raftAdvertiseAddress']);
   const destination = flags.dryRun === true ? undefined : await destinationOf(flags, config);
@@ -98,7 +98,7 @@ export async function restoreBackup(io: CliIo, flags: RestoreFlags): Promise<voi
   warn(io, [advice]);
 }
 
-function targetOf({ at, revision, latest }: RestoreFlags): Target {
+function targetOf({ at, revision, latest }: BucketRestoreFlags): Target {
   if (at !== undefined) return { kind: 'time', timeMs: at };
   if (revision !== undefined) return { kind: 'revision', revision };
   if (latest === true) return { kind: 'latest' };
@@ -109,7 +109,7 @@ function targetOf({ at, revision, latest }: RestoreFlags): Target {
 }
 
 /** Checks the destination at once, because the download may take minutes. */
-async function destinationOf(flags: RestoreFlags, config: Partial<Config>): Promise<Destination> {
+async function destinationOf(flags: BucketRestoreFlags, config: Partial<Config>): Promise<Destination> {
   const { dataDir: dir = config.raftStoreDir, name = config.raftNodeId ?? 'default' } = flags;
   if (dir === undefined) throw new CliFailure(EXIT.usage, 'give --data-dir, or set SERVICE_RAFT_STORE_DIR');
   // A server publishes its address at its start, so an address without a host can be left out.
@@ -122,7 +122,7 @@ async function destinationOf(flags: RestoreFlags, config: Partial<Config>): Prom
 async function write(
   rebuilt: Rebuilt,
   destination: Destination,
-  progress: Progress,
+  progress: ProgressLine,
 ): Promise<{ readonly clusterId: number; readonly memberId: number }> {
   const { position, store } = rebuilt.state;
   const directory = branchingDirectory(rebuilt);

@@ -13,7 +13,7 @@ import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/replic
 import { nodePlatform } from '@quorate/replica/machine';
 import { packingOf } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type Progress, withProgress } from '../common/progress.js';
+import { type ProgressLine, withProgress } from '../common/progress.js';
 import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';
 
 export interface OpenedBackup {
@@ -32,7 +32,7 @@ export function withBackup<T>(
   io: CliIo,
   source: string,
   label: string,
-  use: (backup: OpenedBackup, progress: Progress) => Promise<T>,
+  use: (backup: OpenedBackup, progress: ProgressLine) => Promise<T>,
 ): Promise<T> {
   const work = withProgress(io, { label: 'checking the backup' }, async (progress) => {
     const file = etcdDatabaseIn(source) ?? source;

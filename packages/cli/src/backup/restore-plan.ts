@@ -23,7 +23,7 @@ export interface RestoreFlags {
   readonly markCompacted: boolean;
 }
 
-export interface RestorePlan {
+export interface RestoredClusterPlan {
   readonly clusterId: number;
   readonly name: string;
   readonly members: readonly RestoredMember[];
@@ -36,7 +36,7 @@ export type SavedPosition = Pick<SnapshotSummary, 'clusterId' | 'memberId' | 'in
 const PEER_URL_DEFAULT = 'http://localhost:2380';
 
 /** Plans the restore. Throws a CliFailure with EXIT.usage if the flags are invalid. */
-export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestorePlan {
+export function planRestore(flags: RestoreFlags, saved: SavedPosition): RestoredClusterPlan {
   const { name, bumpRevision, markCompacted } = flags;
   if (bumpRevision > 0 !== markCompacted) {
     throw usage('--bump-revision and --mark-compacted need each other: skipped revisions must count as compacted');

@@ -8,10 +8,16 @@ import { memberIdText, printable } from '@quorate/server/common';
 import { askStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
-import { type Progress, withProgress } from '../common/progress.js';
+import { type ProgressLine, withProgress } from '../common/progress.js';
 import { clientFailure } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
-import { chooseSource, isNoLeader, type Proof, REFUSAL_ADVICE, type SourceOptions } from './backup-source.js';
+import {
+  type BackupExpectation,
+  chooseSource,
+  isNoLeader,
+  REFUSAL_ADVICE,
+  type SourceOptions,
+} from './backup-source.js';
 import { inspected, withBackup } from './opened-backup.js';
 import { planRestore, type RestoreFlags } from './restore-plan.js';
 import { passOn, saveStream } from './snapshot-file.js';
@@ -52,7 +58,7 @@ export async function snapshotSave(io: CliIo, file: string, options: SaveOptions
   }
 }
 
-async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress): AsyncGenerator<Buffer> {
+async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: ProgressLine): AsyncGenerator<Buffer> {
   let done = 0;
   for await (const { bytes, remainingBytes } of pieces) {
     if (done === 0 && isBolt(bytes)) {
@@ -69,7 +75,7 @@ async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress
 }
 
 /** A proxy at the endpoint may send the proof and the backup to different members, even of different clusters. */
-function mismatch({ clusterId, revision }: SnapshotSummary, proof: Proof): string | undefined {
+function mismatch({ clusterId, revision }: SnapshotSummary, proof: BackupExpectation): string | undefined {
   if (BigInt(clusterId) !== proof.clusterId) {
     return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${proof.clusterId.toString(16)} confirmed that it is current`;
   }
@@ -115,13 +121,13 @@ export async function snapshotStatus(
 const SAVED_DURING_ALARM =
   'this backup was saved during the alarm CORRUPT, so it may have wrong data: check the values that matter. The new cluster starts without the alarm';
 
-export interface RestoreOptions extends RestoreFlags {
+export interface SnapshotRestoreFlags extends RestoreFlags {
   readonly dataDir: string;
   readonly skipHashCheck: boolean;
   readonly json: boolean;
 }
 
-export async function snapshotRestore(io: CliIo, file: string, options: RestoreOptions): Promise<void> {
+export async function snapshotRestore(io: CliIo, file: string, options: SnapshotRestoreFlags): Promise<void> {
   const { dataDir: dir, skipHashCheck } = options;
   const { plan, result } = await withBackup(io, file, 'restoring', async ({ header: { ids, metadata }, restore }) => {
     const planned = planRestore(options, { ...ids, index: metadata.index, term: metadata.term });

@@ -32,7 +32,7 @@ function memberTable(members: readonly MemberInfo[]): string {
   return table([['ID', 'NAME', 'PEER ADDRESS', 'CLIENT ADDRESS', 'KIND'], ...rows]);
 }
 
-export interface AddOptions {
+export interface MemberAddFlags {
   readonly clientAddress?: string;
   readonly promote: boolean;
 }
@@ -41,7 +41,7 @@ export async function memberAdd(
   context: Context,
   name: string,
   peerAddress: string,
-  options: AddOptions,
+  options: MemberAddFlags,
 ): Promise<void> {
   const { kind } = settings.raftNodeId;
   if (kind.parse(name) === undefined) {

@@ -1,9 +1,12 @@
 /** Says what the backup of a surviving member lacks (docs/operating/emergencies/lost-majority.md). */
 import type { SnapshotSummary } from '@quorate/replica';
-import type { LogEnd } from '@quorate/server/common';
+import type { MemberLogEnd } from '@quorate/server/common';
 
 /** Returns a warning if the member's log may have writes that its backup lacks. `view` is undefined if the member did not report it. */
-export function backupWarning(backup: Pick<SnapshotSummary, 'index'>, view: LogEnd | undefined): string | undefined {
+export function backupWarning(
+  backup: Pick<SnapshotSummary, 'index'>,
+  view: MemberLogEnd | undefined,
+): string | undefined {
   if (view !== undefined && view.lastIndex <= backup.index) return undefined;
   const lack =
     view === undefined

@@ -1,7 +1,7 @@
 /** The definition of `quorate top`. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, clientCommand, contextOf, examples, parseDuration } from '../connection/client-command.js';
+import { type ClientFlags, clientCommand, contextOf, examples, parseDuration } from '../connection/client-command.js';
 import type { TopOptions } from './top.js';
 
 function countUpTo(most: number): (value: string) => number {
@@ -35,7 +35,7 @@ export function addTop(program: Command, io: CliIo): void {
     .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countUpTo(16), 2)
     .option('--limit <number>', 'rows of each table', countUpTo(50), 10)
     .option('--once', 'print one measurement, as into a pipe')
-    .action(async (options: ClientOptions & TopOptions) =>
+    .action(async (options: ClientFlags & TopOptions) =>
       (await import('./top.js')).top(contextOf(io, options), options),
     );
   examples(command, 'quorate top', 'quorate top --sort bytes --depth 3', 'quorate top --interval 10s --json');

@@ -5,13 +5,13 @@ export const SHELLS = ['bash', 'zsh', 'fish'] as const;
 
 export type Shell = (typeof SHELLS)[number];
 
-interface Entry {
+interface CompletionLevel {
   /** The subcommand typed so far, such as `member add`. Empty at the top level. */
   readonly path: string;
   readonly words: readonly { readonly word: string; readonly about: string }[];
 }
 
-function entriesOf(command: Command, path: readonly string[] = []): readonly Entry[] {
+function entriesOf(command: Command, path: readonly string[] = []): readonly CompletionLevel[] {
   const options = command.options
     .filter(({ hidden, long }) => !hidden && long !== undefined)
     .map(({ long, description }) => ({ word: long ?? '', about: description }));
@@ -28,7 +28,7 @@ function quoted(text: string): string {
 }
 
 /** Generates the shell functions that list completions for the subcommand before the cursor. Shared by bash and zsh. */
-function wordsFunction(entries: readonly Entry[]): string {
+function wordsFunction(entries: readonly CompletionLevel[]): string {
   const cases = entries.map(
     ({ path, words }) => `    ${quoted(path)}) echo ${quoted(words.map(({ word }) => word).join(' '))} ;;`,
   );
@@ -62,7 +62,7 @@ const ZSH = `_quorate() {
 }
 compdef _quorate quorate`;
 
-function fish(entries: readonly Entry[]): string {
+function fish(entries: readonly CompletionLevel[]): string {
   const lines = entries.flatMap(({ path, words }) => {
     const before = path.split(' ').filter((word) => word !== '');
     const isHere =

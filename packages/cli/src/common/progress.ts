@@ -1,7 +1,7 @@
 /** The progress of a long command: amount, rate and time left. It is shown only on a terminal, so scripts and logs see nothing of it. */
 import type { CliIo } from './io.js';
 
-export interface Step {
+export interface ProgressStep {
   /** The activity, such as `saving`. */
   readonly label: string;
   /** `bytes`, or a plural such as `keys`. A step without a unit shows only its label and its duration. */
@@ -18,8 +18,12 @@ const RATE_MS = 5_000;
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
 /** Runs `work` with a progress line, and erases the line when `work` ends or fails. Other output may be printed meanwhile. */
-export async function withProgress<T>(io: CliIo, step: Step, work: (progress: Progress) => Promise<T>): Promise<T> {
-  const progress = new Progress(io, step);
+export async function withProgress<T>(
+  io: CliIo,
+  step: ProgressStep,
+  work: (progress: ProgressLine) => Promise<T>,
+): Promise<T> {
+  const progress = new ProgressLine(io, step);
   const timer = progress.isShown ? setInterval(() => progress.add(0), DRAW_MS).unref() : undefined;
   try {
     return await work(progress);
@@ -34,17 +38,17 @@ interface Sample {
   readonly done: number;
 }
 
-export class Progress {
+export class ProgressLine {
   #show: CliIo['status'];
   readonly #nowMs: () => number;
-  #step: Step;
+  #step: ProgressStep;
   #done = 0;
   #begunAtMs: number;
   #drawAtMs: number;
   /** Amounts of the last RATE_MS, oldest first. */
   #samples: Sample[];
 
-  constructor(io: CliIo, step: Step, nowMs: () => number = () => performance.now()) {
+  constructor(io: CliIo, step: ProgressStep, nowMs: () => number = () => performance.now()) {
     this.#show = io.status;
     this.#nowMs = nowMs;
     this.#step = step;
@@ -59,7 +63,7 @@ export class Progress {
   }
 
   /** Begins the command's next step, at the amount 0. */
-  begin(step: Step): void {
+  begin(step: ProgressStep): void {
     this.#step = step;
     this.#done = 0;
     this.#begunAtMs = this.#nowMs();

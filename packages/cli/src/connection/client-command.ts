@@ -13,7 +13,7 @@ import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls
 /** A timer of more than 24.8 days fires at once, and some commands add to the timeout. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
 
-export interface ClientOptions extends TlsFlags, UserFlag {
+export interface ClientFlags extends TlsFlags, UserFlag {
   readonly endpoint: readonly string[];
   readonly json?: boolean;
   readonly timeout: number;
@@ -62,7 +62,7 @@ export function parseDuration(value: string, leastMs: number = 0): number {
 
 const NO_USER = 'a shared directory takes no --user: whoever can reach its socket has every permission';
 
-export function contextOf(io: CliIo, options: ClientOptions): Context {
+export function contextOf(io: CliIo, options: ClientFlags): Context {
   const variable = io.env['QUORATE_ENDPOINTS'];
   const rest = { io, json: options.json === true, timeoutMs: options.timeout };
   const shared = sharedEndpoint(options.endpoint.length > 0 ? options.endpoint : [meaningOf(variable ?? '')]);

@@ -12,7 +12,7 @@ import { SERVICES } from '@quorate/proto';
 import { socketPathIn } from '@quorate/server/common';
 import { withAdvice } from '../common/advice.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type ClientOptions, contextOf, type Reach } from './client-command.js';
+import { type ClientFlags, contextOf, type Reach } from './client-command.js';
 import { type CommandGroup, exitCodeOf } from './exit-codes.js';
 
 export const NEEDS_SERVER: string =
@@ -49,7 +49,7 @@ async function clientOf(reach: Reach): Promise<Client> {
 /** Connects to the endpoints in `options`, runs `work`, and closes the connection. Each call is retried until its timeout. */
 export async function withStore<Result>(
   io: CliIo,
-  options: ClientOptions,
+  options: ClientFlags,
   work: (store: ClientStore) => Promise<Result>,
 ): Promise<Result> {
   let store: ClientStore | undefined;
@@ -81,7 +81,7 @@ export function storeFailure(
 /** Like withStore(), for the commands that administer a cluster. */
 export async function withClient<Result>(
   io: CliIo,
-  options: ClientOptions,
+  options: ClientFlags,
   work: (client: Client) => Promise<Result>,
 ): Promise<Result> {
   const client = await clientOf(contextOf(io, options));

@@ -15,7 +15,7 @@ import { callSecurity } from './tls-options.js';
 const HEAD_START_MS = 500;
 const SILENT = 'no response in time';
 
-export interface Call {
+export interface MemberRequest {
   readonly method: 'GET' | 'POST' | 'DELETE';
   readonly path: string;
   readonly body?: unknown;
@@ -30,7 +30,7 @@ export interface Call {
 export async function ask(
   { addresses, tls, credentials, timeoutMs }: Reach,
   address: string,
-  call: Call,
+  call: MemberRequest,
 ): Promise<ClientResponse> {
   return await send({
     ...call,
@@ -91,7 +91,7 @@ export async function failOver<Result>(
 }
 
 /** Resolves with the first definitive response of the endpoints. Rejects with a CliFailure. */
-export function request(reach: Reach, call: Call): Promise<ClientResponse> {
+export function request(reach: Reach, call: MemberRequest): Promise<ClientResponse> {
   const { triesNext = (status) => status === 503 || (call.method === 'GET' && PROXY_FAILURES.has(status)) } = call;
   return failOver(reach, async (address) => {
     const response = await attempt(reach, address, call);
@@ -101,7 +101,7 @@ export function request(reach: Reach, call: Call): Promise<ClientResponse> {
 }
 
 /** Like request(), but resolves with the body, and rejects if the response is an error. */
-export async function succeed(reach: Reach, call: Call): Promise<string> {
+export async function succeed(reach: Reach, call: MemberRequest): Promise<string> {
   const response = await request(reach, call);
   if (response.status >= 200 && response.status <= 299) return response.body;
   const kind = call.method === 'GET' ? 'unavailable' : 'outcome-unknown';
@@ -120,7 +120,7 @@ export function errorTextOf({ status, body }: ClientResponse): string {
 }
 
 /** Sends a request to one member. Rejects with TryNext if that is safe, otherwise with a CliFailure. */
-export function attempt(reach: Reach, address: string, call: Call): Promise<ClientResponse> {
+export function attempt(reach: Reach, address: string, call: MemberRequest): Promise<ClientResponse> {
   const { isRepeatable = call.method === 'GET' } = call;
   return ask(reach, address, call).catch((error: unknown) => {
     if (!(error instanceof RequestFailure)) throw error;

@@ -6,7 +6,7 @@
 import type { Credentials } from '@quorate/client';
 import type { Command } from 'commander';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type ClientOptions, contextOf } from './client-command.js';
+import { type ClientFlags, contextOf } from './client-command.js';
 import { possibleCredentials } from './credentials.js';
 
 const LOGIN_TIMEOUT_MS = 5_000;
@@ -14,7 +14,7 @@ const LOGIN_TIMEOUT_MS = 5_000;
 export function chooseLoginFirst(program: Command, io: CliIo): void {
   program.hook('preAction', async (_program, command) => {
     if (!command.options.some(({ long }) => long === '--user')) return;
-    const options = command.opts<ClientOptions>();
+    const options = command.opts<ClientFlags>();
     const possible = possibleCredentials(options, io);
     const chosen = possible.length > 1 ? await firstAccepted(io, options, possible) : possible[0];
     if (chosen !== possible[0]) {
@@ -31,7 +31,7 @@ export function chooseLoginFirst(program: Command, io: CliIo): void {
  */
 async function firstAccepted(
   io: CliIo,
-  options: ClientOptions,
+  options: ClientFlags,
   possible: readonly Credentials[],
 ): Promise<Credentials | undefined> {
   const [{ Client, ClientError }, { SERVICES }, { settingsOf }] = await Promise.all([

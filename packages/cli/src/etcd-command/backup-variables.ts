@@ -2,11 +2,11 @@
 import { type BackupConfig, backupSettings, checkBackupRelations, type Setting } from '@quorate/server/config';
 import { secretOfFile } from '../common/input.js';
 import type { SettingsFiles } from '../common/settings-files.js';
-import type { Reader } from './reader.js';
+import type { EtcdFlagReader } from './reader.js';
 
 type Environment = Readonly<Record<string, string | undefined>>;
 
-export function readBackup({ errors, warnings, files }: Reader, env: Environment): BackupConfig {
+export function readBackup({ errors, warnings, files }: EtcdFlagReader, env: Environment): BackupConfig {
   const values = Object.entries<Setting<unknown>>(backupSettings).map(([key, setting]) => {
     const text = textOf(setting, env, files, errors);
     const value = text === '' ? setting.default : setting.kind.parse(text);

@@ -1,13 +1,13 @@
 /** Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off. */
 import { boolean, type CheckConfig, parseDurationMs } from '@quorate/server/config';
-import type { Reader } from './reader.js';
+import type { EtcdFlagReader } from './reader.js';
 
 const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
 type Comparison = Pick<CheckConfig, 'checkIntervalMs' | 'checkAtStart'>;
 type Gates = Partial<Record<(typeof GATES)[number], boolean>>;
 
 /** `variables` holds the values of the QUORATE_CHECK_* variables, which apply unless a flag asks for a check. */
-export function readChecks(reader: Reader, variables: Comparison): Comparison {
+export function readChecks(reader: EtcdFlagReader, variables: Comparison): Comparison {
   const gates = readGates(reader);
   const isCompactChecked = gates.CompactHashCheck ?? reader.boolean('experimental-compact-hash-check-enabled');
   const intervalsMs = [
@@ -22,11 +22,11 @@ export function readChecks(reader: Reader, variables: Comparison): Comparison {
 }
 
 /** Reads a flag that etcd 3.5 spells with `experimental-`. */
-function readInterval(reader: Reader, name: string): number {
+function readInterval(reader: EtcdFlagReader, name: string): number {
   return parseDurationMs(reader.text(reader.given(name) === undefined ? `experimental-${name}` : name)) ?? 0;
 }
 
-function readGates(reader: Reader): Gates {
+function readGates(reader: EtcdFlagReader): Gates {
   const gates: Gates = {};
   for (const pair of reader.text('feature-gates').split(',')) {
     const [name = '', text = ''] = pair.split('=').map((part) => part.trim());

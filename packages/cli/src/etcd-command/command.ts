@@ -9,7 +9,7 @@ import { runServer, type ServeModules } from '../serve/serve.js';
 import { readArguments } from './arguments.js';
 import { helpText } from './help.js';
 import { notifyReady } from './notify.js';
-import { type Plan, planServer, type UrlDoubt } from './plan.js';
+import { type EtcdCommandPlan, planServer, type UrlDoubt } from './plan.js';
 import { haveSameAddresses } from './same-addresses.js';
 
 /** A directory contains member data if this file exists in it. */
@@ -84,7 +84,7 @@ export async function runEtcdCommand(
 }
 
 /** Returns the commands that move this member, if its directory holds etcd's data and none of Quorate's. */
-async function adviceForEtcdData(plan: Plan): Promise<string | undefined> {
+async function adviceForEtcdData(plan: EtcdCommandPlan): Promise<string | undefined> {
   if (!plan.ok) return undefined;
   const { raftStoreDir: dir = '', raftNodeId: name = '' } = plan.config;
   const { cluster } = plan.etcdOptions.member;

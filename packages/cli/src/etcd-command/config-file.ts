@@ -10,7 +10,7 @@ import { isDecoded } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import { ALLOWED, type Arguments, type FlagValues, problemOf } from './arguments.js';
 import { type EtcdFlag, flagsByName } from './flags.js';
-import { type Entry, type Item, parseYaml } from './yaml-file.js';
+import { type Item, parseYaml, type YamlSetting } from './yaml-file.js';
 
 const TLS_KEYS = [
   'cert-file',
@@ -114,7 +114,7 @@ function* commentedKeys(text: string, { file, values }: Reading): Generator<stri
 }
 
 /** etcd takes the last of two equal keys. It then sorts the keys, and matches them without regard to case. */
-function readSection(entries: readonly Entry[], prefix: string, reading: Reading): void {
+function readSection(entries: readonly YamlSetting[], prefix: string, reading: Reading): void {
   const byName = new Map(entries.map((entry) => [entry.name, entry]));
   for (const { name, line } of entries) {
     const last = byName.get(name)?.line;
@@ -127,7 +127,7 @@ function readSection(entries: readonly Entry[], prefix: string, reading: Reading
   }
 }
 
-function readEntry(key: string, { name, line, items }: Entry, reading: Reading): void {
+function readEntry(key: string, { name, line, items }: YamlSetting, reading: Reading): void {
   const { file, values, places, errors, warnings } = reading;
   const isKnown = key.split('.').every((word) => KEY_NAMES.has(word));
   const place = `${file} line ${line}: ${isKnown ? key : 'the key'}`;
@@ -191,7 +191,7 @@ function whyUnknown(key: string): string {
 }
 
 /** Returns the value as the flag takes it. */
-function textOf(flag: EtcdFlag, items: Entry['items']): string | { readonly problem: string } {
+function textOf(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
   if (items === undefined) return { problem: 'has an invalid value; allowed: a value or a list of values' };
   if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;

@@ -29,13 +29,13 @@ import type { FlagValues } from './arguments.js';
 import { readBackup } from './backup-variables.js';
 import { readChecks } from './check-flags.js';
 import { etcdFlags } from './flags.js';
-import { type Origins, Reader, type UrlDoubt } from './reader.js';
+import { EtcdFlagReader, type Origins, type UrlDoubt } from './reader.js';
 import { haveSamePorts } from './same-addresses.js';
 import { readTls } from './tls-flags.js';
 
 export type { UrlDoubt } from './reader.js';
 
-export type Plan =
+export type EtcdCommandPlan =
   | {
       readonly ok: true;
       readonly config: Config;
@@ -74,8 +74,8 @@ export function planServer(
   hasData: (dir: string) => boolean,
   env: Environment = {},
   sources: Origins = {},
-): Plan {
-  const reader = new Reader(values, sources);
+): EtcdCommandPlan {
+  const reader = new EtcdFlagReader(values, sources);
   checkSupport(reader);
   refuseSecureStart(reader, env);
   const name = reader.text('name');
@@ -142,7 +142,7 @@ export function planServer(
 }
 
 /** Reads the settings of the features that have few of etcd's flags, or none. */
-function readFeatures(reader: Reader, env: Environment): Partial<Config> {
+function readFeatures(reader: EtcdFlagReader, env: Environment): Partial<Config> {
   return {
     ...readMember(reader, env),
     ...readPage(reader, env),
@@ -155,7 +155,7 @@ function readFeatures(reader: Reader, env: Environment): Partial<Config> {
   };
 }
 
-function readLogging(reader: Reader): Pick<Config, 'logLevel' | 'logFormat'> {
+function readLogging(reader: EtcdFlagReader): Pick<Config, 'logLevel' | 'logFormat'> {
   const level = LOG_LEVELS.get(reader.text('log-level').toLowerCase());
   if (level === undefined)
     reader.invalid(
@@ -174,7 +174,7 @@ function addressesOf(urls: readonly Url[]): readonly string[] {
   return [...new Set(urls.map(({ address }) => address))];
 }
 
-function readLogins(reader: Reader): { readonly authToken: string; readonly bcryptCost: number } {
+function readLogins(reader: EtcdFlagReader): { readonly authToken: string; readonly bcryptCost: number } {
   const text = reader.text('auth-token');
   const { kind } = settings.authToken;
   if (kind.parse(text) === undefined)
@@ -188,7 +188,7 @@ function readLogins(reader: Reader): { readonly authToken: string; readonly bcry
 }
 
 function readMember(
-  reader: Reader,
+  reader: EtcdFlagReader,
   env: Environment,
 ): Pick<Config, 'awaitDisk' | 'userLeasesMax' | 'clusterVersionMax' | 'repair' | 'fileCheckMs'> {
   return {
@@ -200,7 +200,7 @@ function readMember(
   };
 }
 
-function readPage(reader: Reader, env: Environment): UiConfig {
+function readPage(reader: EtcdFlagReader, env: Environment): UiConfig {
   const defaults = keyApiDefaults();
   return {
     ui: readVariable(reader, env, settings.ui),
@@ -210,7 +210,7 @@ function readPage(reader: Reader, env: Environment): UiConfig {
   };
 }
 
-function readDiagnosis(reader: Reader, env: Environment): Partial<Config> {
+function readDiagnosis(reader: EtcdFlagReader, env: Environment): Partial<Config> {
   const defaults = keyApiDefaults();
   // As in etcd, a threshold of 0 selects the default.
   const threshold = (flag: string): number | undefined =>
@@ -224,7 +224,7 @@ function readDiagnosis(reader: Reader, env: Environment): Partial<Config> {
 }
 
 /** Reads a QUORATE_* variable for which etcd has no flag. */
-function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setting<T>): T | undefined {
+function readVariable<T>(reader: EtcdFlagReader, env: Environment, { name, kind }: Setting<T>): T | undefined {
   const text = env[name] ?? '';
   const value = kind.parse(text);
   if (text !== '' && value === undefined) reader.errors.push(`${name}: allowed is ${kind.allowed}`);
@@ -232,7 +232,7 @@ function readVariable<T>(reader: Reader, env: Environment, { name, kind }: Setti
 }
 
 /** Other QUORATE_* variables are ignored in silence. These are not, because the operator would believe that a port is protected. */
-function refuseSecureStart(reader: Reader, env: Environment): void {
+function refuseSecureStart(reader: EtcdFlagReader, env: Environment): void {
   const { rootPassword, rootCertificate, joinToken } = settings;
   const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
   for (const name of givenOf(joinToken.name)) {
@@ -250,7 +250,7 @@ function refuseSecureStart(reader: Reader, env: Environment): void {
 }
 
 /** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */
-function readHosts(reader: Reader): readonly string[] | undefined {
+function readHosts(reader: EtcdFlagReader): readonly string[] | undefined {
   const list = reader.given('host-whitelist') ?? '';
   const hosts = list === '' ? undefined : hostList.parse(list);
   if (list !== '' && hosts === undefined)
@@ -264,7 +264,7 @@ function advertisedClient({ advertisedClients: [first] }: GivenUrls): string {
 }
 
 /** Adds a warning for each ignored flag and an error for each refused flag. Skips flags that are set to etcd's default. */
-function checkSupport(reader: Reader): void {
+function checkSupport(reader: EtcdFlagReader): void {
   for (const { name, kind, support, remark, default: normal } of etcdFlags) {
     const value = reader.given(name);
     if (support === 'supported' || value === undefined || isSame(kind, value, normal)) continue;
@@ -293,7 +293,7 @@ function isSame(kind: string, value: string, normal: string): boolean {
  *
  * A member that already has data is not checked, so that it can still start with such a name or path.
  */
-function requireMeaning(reader: Reader, hasData: boolean): void {
+function requireMeaning(reader: EtcdFlagReader, hasData: boolean): void {
   if (hasData) return;
   const ownName = reader.text('name');
   if (meaningOf(ownName) === ownName && printable(ownName) !== ownName) {
@@ -323,7 +323,7 @@ export interface GivenUrls {
   readonly advertisedPeers: readonly Url[];
 }
 
-function readUrls(reader: Reader): GivenUrls {
+function readUrls(reader: EtcdFlagReader): GivenUrls {
   const clients = [...reader.bindUrls('listen-client-urls'), ...reader.bindUrls('listen-client-http-urls')];
   const peers = reader.bindUrls('listen-peer-urls');
   const metrics = reader.bindUrls('listen-metrics-urls');
@@ -339,7 +339,7 @@ function readUrls(reader: Reader): GivenUrls {
 }
 
 function readCluster(
-  reader: Reader,
+  reader: EtcdFlagReader,
   name: string,
   advertised: readonly Url[],
   hasData: boolean,
@@ -368,7 +368,11 @@ function readCluster(
 }
 
 /** Runs the checks that etcd performs before bootstrapping or joining a cluster. */
-function membershipProblem(members: readonly ListedMember[], own: ListedMember, reader: Reader): string | undefined {
+function membershipProblem(
+  members: readonly ListedMember[],
+  own: ListedMember,
+  reader: EtcdFlagReader,
+): string | undefined {
   const self = members.find(({ name }) => name === own.name);
   if (self === undefined)
     return reader.message(
@@ -392,7 +396,9 @@ function membershipProblem(members: readonly ListedMember[], own: ListedMember, 
     : 'initial cluster has duplicate URLs: every peer URL belongs to one member';
 }
 
-function readTimes(reader: Reader): Pick<Config, 'heartbeatIntervalMs' | 'electionTimeoutMs' | 'raftTimeoutMs'> {
+function readTimes(
+  reader: EtcdFlagReader,
+): Pick<Config, 'heartbeatIntervalMs' | 'electionTimeoutMs' | 'raftTimeoutMs'> {
   const heartbeatIntervalMs = reader.number('heartbeat-interval');
   const electionTimeoutMs = reader.number('election-timeout');
   const [heartbeat, election] = [formatDurationMs(heartbeatIntervalMs), formatDurationMs(electionTimeoutMs)];
@@ -419,7 +425,7 @@ type Retention = Pick<
 /** Removes the size limit on history. As in etcd, history is then limited only by the retention flags and the quota. */
 const WITHIN_QUOTA = { historyBytesMax: Number.MAX_SAFE_INTEGER } as const;
 
-function readRetention(reader: Reader): Retention {
+function readRetention(reader: EtcdFlagReader): Retention {
   const mode = reader.text('auto-compaction-mode');
   const retention = reader.text('auto-compaction-retention');
   if (mode !== 'periodic' && mode !== 'revision') {
@@ -452,7 +458,7 @@ function readRetention(reader: Reader): Retention {
  * Parses --cors. By default, no origin is allowed. This differs from etcd, whose default of `*` would let any web page in a user's browser
  * write to the store.
  */
-function readOrigins(reader: Reader): readonly string[] {
+function readOrigins(reader: EtcdFlagReader): readonly string[] {
   const list = reader.given('cors') ?? '';
   const origins = list === '' ? [] : originList.parse(list);
   if (origins === undefined)
@@ -460,7 +466,7 @@ function readOrigins(reader: Reader): readonly string[] {
   return origins ?? [];
 }
 
-function readLimits(reader: Reader): EtcdOptions['settings'] {
+function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
   const wanted = reader.number('max-request-bytes');
   const requestBytesMax = Math.min(wanted, ETCD_DEFAULTS.requestBytesMax);
   if (wanted > requestBytesMax) {

@@ -19,7 +19,7 @@ export interface Origins {
   readonly files?: SettingsFiles;
 }
 
-export class Reader {
+export class EtcdFlagReader {
   readonly errors: string[] = [];
   readonly warnings: string[] = [];
   doubt: UrlDoubt | undefined;

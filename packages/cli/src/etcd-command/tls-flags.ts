@@ -1,7 +1,7 @@
 /** etcd's flags for TLS. */
 import type { TlsOptions } from '@quorate/replica';
 import type { AddressOffer, TlsPlan, Url } from '@quorate/server/config';
-import type { Reader } from './reader.js';
+import type { EtcdFlagReader } from './reader.js';
 
 const DAYS_PER_YEAR = 365;
 
@@ -11,7 +11,7 @@ export interface SecureUrls {
   readonly peers: readonly Url[];
 }
 
-export function readTls(reader: Reader, { clients, metrics, peers }: SecureUrls): TlsPlan {
+export function readTls(reader: EtcdFlagReader, { clients, metrics, peers }: SecureUrls): TlsPlan {
   const common = readCommon(reader);
   const ofClients = [...clients, ...metrics];
   const forClients = readFiles(reader, 'client', ofClients, clients.find(isPlain), 'auto-tls', [
@@ -98,7 +98,7 @@ interface PortFiles {
 
 /** Reads the certificate flags of one port. Returns undefined if none of its URLs uses https. */
 function readFiles(
-  reader: Reader,
+  reader: EtcdFlagReader,
   port: 'client' | 'peer',
   urls: readonly Url[],
   plain: Url | undefined,
@@ -133,7 +133,7 @@ function readFiles(
   return { files, isAutomatic: isAutomatic && !hasFiles };
 }
 
-function readCommon(reader: Reader): Pick<TlsOptions, 'minVersion' | 'maxVersion' | 'cipherSuites'> {
+function readCommon(reader: EtcdFlagReader): Pick<TlsOptions, 'minVersion' | 'maxVersion' | 'cipherSuites'> {
   const versionOf = (name: string): 'TLSv1.2' | 'TLSv1.3' | undefined => {
     const text = reader.text(name);
     if (text === '') return undefined;
@@ -157,7 +157,7 @@ function readCommon(reader: Reader): Pick<TlsOptions, 'minVersion' | 'maxVersion
   return { minVersion, ...(maxVersion && { maxVersion }), cipherSuites };
 }
 
-function listOf(reader: Reader, name: string): readonly string[] {
+function listOf(reader: EtcdFlagReader, name: string): readonly string[] {
   return reader
     .text(name)
     .split(',')

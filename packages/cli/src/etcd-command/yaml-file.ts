@@ -10,18 +10,18 @@ export interface Item {
   readonly source: string;
 }
 
-export interface Entry {
+export interface YamlSetting {
   readonly name: string;
   readonly line: number;
   /** The value, or those of a list. Undefined for anything nested. */
   readonly items: readonly Item[] | undefined;
   /** Returns the entries of a mapping. Undefined for any other value. */
-  readonly section: (() => readonly Entry[]) | undefined;
+  readonly section: (() => readonly YamlSetting[]) | undefined;
 }
 
 export interface YamlFile {
   /** The top-level entries in the file's order, repeated keys included. */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly YamlSetting[];
   /** The line at which a second document begins. */
   readonly restLine: number | undefined;
 }
@@ -87,10 +87,10 @@ function isEmpty(node: unknown): boolean {
   return node === null || (isScalar(node) && (node.value === null || node.value === ''));
 }
 
-function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) => number): readonly Entry[] {
+function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) => number): readonly YamlSetting[] {
   const resolve = (node: unknown): unknown => (isAlias(node) ? node.resolve(document) : node);
-  const own: Entry[] = [];
-  const merged: Entry[] = [];
+  const own: YamlSetting[] = [];
+  const merged: YamlSetting[] = [];
   for (const pair of map.items) {
     const [key, node] = [resolve(pair.key), resolve(pair.value)];
     const nodes = isSeq(node) ? node.items.map(resolve) : [node].filter((one) => !isEmpty(one));

@@ -9,7 +9,7 @@ const AT_ONCE_MAX = 8;
 const GRANTS_MAX = 8;
 const ATTEMPTS_MAX = 5;
 
-export interface Entry {
+export interface KeyToWrite {
   readonly key: Buffer;
   readonly value: Buffer;
   /** Remaining time in milliseconds, if the key expires. */
@@ -23,7 +23,7 @@ export class Batches {
   readonly #sent = new Set<Promise<void>>();
   /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
   readonly #keys = new Set<string>();
-  #waiting: Entry[] = [];
+  #waiting: KeyToWrite[] = [];
   #bytes = 0;
   #count = 0;
   #problem: { readonly error: unknown } | undefined;
@@ -32,7 +32,7 @@ export class Batches {
     this.#store = store;
   }
 
-  async add(entry: Entry): Promise<void> {
+  async add(entry: KeyToWrite): Promise<void> {
     const { key, value } = entry;
     const id = key.toString('latin1');
     if (this.#keys.has(id)) await this.#all();
@@ -76,7 +76,7 @@ export class Batches {
     this.#sent.add(writing);
   }
 
-  async #write(entries: readonly Entry[]): Promise<void> {
+  async #write(entries: readonly KeyToWrite[]): Promise<void> {
     const puts = entries.map(({ key, value, ttlMs, lease }) => {
       if (lease !== undefined) return op.put(key, value, { lease });
       return op.put(key, value, ttlMs === undefined ? {} : { ttlMs });
@@ -97,7 +97,7 @@ export class Batches {
   }
 
   /** Grants the leases that the entries need. An existing lease keeps its TTL. */
-  async #grant(entries: readonly Entry[]): Promise<void> {
+  async #grant(entries: readonly KeyToWrite[]): Promise<void> {
     const pending = new Map(entries.map(({ lease, ttlMs }) => [lease, ttlMs])).entries();
     const work = async (): Promise<void> => {
       for (const [id, ttlMs] of pending) {

@@ -15,7 +15,7 @@ import { windowsProgram } from './start-command.js';
 const GRACE_MS = 5_000;
 const POLL_MS = 25;
 
-interface Entry {
+interface ListedProcess {
   readonly pid: number;
   readonly parent: number;
   /** Process start time, used to detect reuse of a process id. */
@@ -117,7 +117,7 @@ function send(pids: readonly number[], signal: NodeJS.Signals): void {
 }
 
 /** Lists the processes on Linux, except zombies. Reads /proc, because container images often have no `ps`. */
-function fromProc(): readonly Entry[] {
+function fromProc(): readonly ListedProcess[] {
   const names = attempt(() => readdirSync('/proc')) ?? [];
   return names.flatMap((name) => {
     const read = (file: string): string => attempt(() => readFileSync(`/proc/${name}/${file}`, 'latin1')) ?? '';
@@ -135,7 +135,7 @@ function fromProc(): readonly Entry[] {
 }
 
 /** Lists the processes on macOS and BSD, except zombies. */
-function fromPs(environmentOption: string): readonly Entry[] {
+function fromPs(environmentOption: string): readonly ListedProcess[] {
   const columns = ['pid', 'ppid', 'stat', 'lstart', 'command'].flatMap((name) => ['-o', `${name}=`]);
   const options = { encoding: 'latin1', env: { LC_ALL: 'C', TZ: 'UTC' }, maxBuffer: Infinity } as const;
   const { stdout } = spawnSync('/bin/ps', ['-Aww', environmentOption, ...columns], options);

@@ -11,7 +11,7 @@ import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { onStopSignals } from '../common/signals.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { processesOf } from './holding-processes.js';
 import { startCommand } from './start-command.js';
 
@@ -40,13 +40,13 @@ const STOP_SIGNALS = (
 
 const NOT_ENDED = 'the processes that the command has started could not be ended: they may still run without the lock';
 
-export interface HoldOptions extends ClientOptions {
+export interface HoldFlags extends ClientFlags {
   readonly ttl: number;
   readonly wait?: number;
 }
 
 /** Returns the exit code of the command. */
-export async function lock(io: CliIo, name: string, command: readonly string[], options: HoldOptions): Promise<number> {
+export async function lock(io: CliIo, name: string, command: readonly string[], options: HoldFlags): Promise<number> {
   return await withStore(io, options, async (store) => {
     const stopping = new AbortController();
     const remove = onStopSignals(STOP_SIGNALS, () => stopping.abort());
@@ -64,7 +64,7 @@ export async function lock(io: CliIo, name: string, command: readonly string[], 
   });
 }
 
-export interface ElectOptions extends HoldOptions {
+export interface ElectOptions extends HoldFlags {
   readonly as?: string;
   readonly listen?: boolean;
 }
@@ -119,7 +119,7 @@ async function whileHeld(
   held: Lock,
   [program, ...words]: readonly string[],
   stopping: AbortSignal,
-  { json }: ClientOptions,
+  { json }: ClientFlags,
 ): Promise<number> {
   const { key, revision, signal } = held;
   const interrupted = Promise.race(

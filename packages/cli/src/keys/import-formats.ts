@@ -9,7 +9,7 @@
  */
 import { endOfString } from '@quorate/proto';
 import { TextFileError } from '@quorate/server/config';
-import type { Entry } from './batches.js';
+import type { KeyToWrite } from './batches.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
@@ -27,7 +27,7 @@ const FORMATS =
 const VALUE_CHARS_MAX = 400_000_000;
 
 /** Yields the entries, and throws a TextFileError at the first one that is not understood. */
-export async function* entriesOf(lines: AsyncIterable<string>, omissions: Omissions): AsyncGenerator<Entry> {
+export async function* entriesOf(lines: AsyncIterable<string>, omissions: Omissions): AsyncGenerator<KeyToWrite> {
   const values = new JsonValues();
   for await (const text of lines) {
     for (const { value, line } of values.add(text)) {
@@ -137,7 +137,7 @@ function partsOf(value: unknown, place: string): readonly (readonly [Fields, str
 }
 
 /** Returns undefined for an entry that is left out. */
-function entryOf(fields: Fields, place: string, omissions: Omissions): Entry | undefined {
+function entryOf(fields: Fields, place: string, omissions: Omissions): KeyToWrite | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
     bytesOf(fields[name] ?? absent, name, isBase64, place);
   // Both systems write base64 in one way only. Any other text was decoded by a script, or belongs to an entry with similar fields.
@@ -150,7 +150,7 @@ function entryOf(fields: Fields, place: string, omissions: Omissions): Entry | u
   };
   const own = (name: string): Buffer =>
     typeof fields[name] !== 'string' && `${name}Base64` in fields ? read(`${name}Base64`, true) : read(name, false);
-  let entry: Entry;
+  let entry: KeyToWrite;
   let holder: unknown;
   if (isOfEtcd(fields)) {
     entry = { key: foreign('key'), value: foreign('value', '') };
@@ -183,7 +183,7 @@ function bytesOf(text: unknown, name: string, isBase64: boolean, place: string):
   return Buffer.from(digits, 'base64');
 }
 
-function expiryOf({ ttlMs, lease }: Fields, place: string): Pick<Entry, 'ttlMs' | 'lease'> {
+function expiryOf({ ttlMs, lease }: Fields, place: string): Pick<KeyToWrite, 'ttlMs' | 'lease'> {
   if (ttlMs === undefined && lease === undefined) return {};
   if (typeof ttlMs === 'number' && Number.isSafeInteger(ttlMs) && ttlMs > 0) {
     if (lease === undefined) return { ttlMs };

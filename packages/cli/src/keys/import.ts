@@ -5,11 +5,11 @@ import { sizeOfFile, streamOfFile } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { Batches } from './batches.js';
 import { entriesOf, type Omissions } from './import-formats.js';
 
-export async function importKeys(io: CliIo, file: string | undefined, options: ClientOptions): Promise<void> {
+export async function importKeys(io: CliIo, file: string | undefined, options: ClientFlags): Promise<void> {
   const isPiped = file === undefined || file === '-';
   const input = isPiped ? io.input?.() : streamOfFile(file);
   if (input === undefined) throw new CliFailure(EXIT.usage, 'give a file, or lines on standard input');

@@ -34,13 +34,13 @@ export async function put(context: Context, key: string, value: string | Buffer,
   print(context.io, context, { ...named('key', keyBytes), created }, created ? 'created\n' : 'updated\n');
 }
 
-export interface GetOptions extends PastOptions {
+export interface GetFlags extends PastOptions {
   readonly consistency: string;
   /** Whether to print only the value's bytes, without a line break. */
   readonly raw: boolean;
 }
 
-export async function get(context: Context, key: string, options: GetOptions): Promise<void> {
+export async function get(context: Context, key: string, options: GetFlags): Promise<void> {
   const keyBytes = keyOf(key);
   const serializable = options.consistency === 'serializable';
   const revision = await revisionOf(context, options);

@@ -7,13 +7,13 @@ import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
 import { withStore } from '../connection/client.js';
-import { type ClientOptions, contextOf } from '../connection/client-command.js';
-import type { Entry } from './batches.js';
+import { type ClientFlags, contextOf } from '../connection/client-command.js';
+import type { KeyToWrite } from './batches.js';
 import { named } from './keys.js';
 import { revisionOf } from './past.js';
 import type { PastOptions } from './past-options.js';
 
-export type ListOptions = ClientOptions & PastOptions;
+export type ListOptions = ClientFlags & PastOptions;
 
 /** The keys and the revision to read. Revision 0 is the latest. */
 async function selectionOf(
@@ -48,7 +48,7 @@ export async function getAll(io: CliIo, prefix: string, options: ListOptions & {
   });
 }
 
-export interface WatchCommandOptions extends ClientOptions {
+export interface WatchCommandOptions extends ClientFlags {
   readonly prefix?: boolean;
   readonly revision?: number;
 }
@@ -100,15 +100,15 @@ async function* withExpiry(
   store: ClientStore,
   found: AsyncIterable<KeyValue>,
   omitted: { count: number },
-): AsyncGenerator<Entry> {
-  const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly Entry[]> => {
+): AsyncGenerator<KeyToWrite> {
+  const lookUp = async (keyValues: readonly KeyValue[]): Promise<readonly KeyToWrite[]> => {
     const ids = [...new Set(keyValues.map(({ lease }) => lease))].filter((id) => id !== 0n);
     const times = new Map(
       await Promise.all(
         ids.map(async (id) => [id, await store.client.call(LeaseTimeToLive, { ID: id, ofKey: true })] as const),
       ),
     );
-    return keyValues.flatMap(({ key, value, lease }): Entry | [] => {
+    return keyValues.flatMap(({ key, value, lease }): KeyToWrite | [] => {
       const time = times.get(lease);
       if (time === undefined) return { key, value };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.

@@ -2,13 +2,13 @@
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
-import { type ClientOptions, contextOf } from '../connection/client-command.js';
+import { type ClientFlags, contextOf } from '../connection/client-command.js';
 import { named } from './keys.js';
 import { revisionOf } from './past.js';
 import type { PastOptions } from './past-options.js';
 
 /** Deletes all keys with the prefix, in one revision. */
-export async function deletePrefix(io: CliIo, argument: string, options: ClientOptions): Promise<void> {
+export async function deletePrefix(io: CliIo, argument: string, options: ClientFlags): Promise<void> {
   // A variable that a script forgot to set must not empty the store.
   if (argument === '') throw new CliFailure(EXIT.usage, 'the prefix is empty, which would delete every key');
   const prefix = bytesOfArgument(argument);
@@ -19,7 +19,7 @@ export async function deletePrefix(io: CliIo, argument: string, options: ClientO
 }
 
 /** Discards the history before a revision, by default all of it. */
-export async function compact(io: CliIo, options: ClientOptions & PastOptions): Promise<void> {
+export async function compact(io: CliIo, options: ClientFlags & PastOptions): Promise<void> {
   const given = await revisionOf(contextOf(io, options), options);
   const revision = await withStore(io, options, async ({ kv }) => {
     const first = given ?? (await kv.range({ key: '\0', countOnly: true })).revision;

@@ -1,8 +1,8 @@
 /** Defines the options and help text for the commands in listing.ts, import.ts, removal.ts, holding.ts and transaction.ts. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, clientCommand, examples, parseDuration } from '../connection/client-command.js';
-import type { ElectOptions, HoldOptions } from './holding.js';
+import { type ClientFlags, clientCommand, examples, parseDuration } from '../connection/client-command.js';
+import type { ElectOptions, HoldFlags } from './holding.js';
 import type { ListOptions, WatchCommandOptions } from './listing.js';
 import { addPastOptions, type PastOptions } from './past-options.js';
 import type { TxnOptions } from './transaction.js';
@@ -49,7 +49,7 @@ function addListing(program: Command, io: CliIo): void {
   );
   const imported = clientCommand(program, 'import', 'Write the keys that quorate, etcdctl or Consul has exported.')
     .argument('[file]', 'default, and for -: standard input')
-    .action(async (file: string | undefined, options: ClientOptions) => {
+    .action(async (file: string | undefined, options: ClientFlags) => {
       const { importKeys } = await import('./import.js');
       await importKeys(io, file, options);
     });
@@ -71,7 +71,7 @@ function addCompact(program: Command, io: CliIo): void {
     program,
     'compact',
     'Discard the history, to free its memory. Present values stay.',
-  ).action(async (options: ClientOptions & PastOptions) => {
+  ).action(async (options: ClientFlags & PastOptions) => {
     const { compact } = await import('./removal.js');
     await compact(io, options);
   });
@@ -109,7 +109,7 @@ function addHolding(program: Command, io: CliIo, exit: Exit): void {
     .argument('[command...]', 'command and its arguments, after --')
     .addOption(ttlOption())
     .option('--wait <duration>', 'longest time to wait for others (default: no limit)', (value) => parseDuration(value))
-    .action(async (name: string, command: readonly string[], options: HoldOptions) => {
+    .action(async (name: string, command: readonly string[], options: HoldFlags) => {
       const holding = await import('./holding.js');
       exit(await holding.lock(io, name, command, options));
     });

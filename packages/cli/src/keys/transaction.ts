@@ -3,11 +3,11 @@ import { type Condition, type Operation, type OperationResult, op, when } from '
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { etcdctlCondition, etcdctlOperation, isOfEtcdctl } from './etcdctl-txn.js';
 import { named } from './keys.js';
 
-export interface TxnOptions extends ClientOptions {
+export interface TxnOptions extends ClientFlags {
   readonly if: readonly string[];
   readonly then: readonly string[];
   readonly else: readonly string[];

@@ -8,7 +8,7 @@
 import { ClientError, type Operation } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
-import type { Target } from './target.js';
+import type { MigrationTarget } from './target.js';
 
 /**
  * Maximum number of operations in a batch. This stays below etcd's default limit of 128 per transaction, because each transaction also
@@ -21,7 +21,7 @@ const BYTES_MAX = 1024 * 1024;
 const MARK_BYTES_MAX = 1024;
 const REQUEST_BYTES_MAX = 1.5 * 1024 * 1024;
 
-export interface Change {
+export interface CopiedChange {
   readonly key: Buffer;
   readonly operation: Operation;
   readonly bytes: number;
@@ -34,8 +34,8 @@ export interface Change {
   readonly isOrdered: boolean;
 }
 
-export class Batch {
-  readonly #target: Target;
+export class CopyBatch {
+  readonly #target: MigrationTarget;
   readonly #keys = new Set<string>();
   #operations: Operation[] = [];
   #bytes = 0;
@@ -46,7 +46,7 @@ export class Batch {
   /** After this batch is applied, the target has every change up to this source revision. */
   #revision: number;
 
-  constructor(target: Target) {
+  constructor(target: MigrationTarget) {
     this.#target = target;
     this.#revision = target.revision;
   }
@@ -56,7 +56,7 @@ export class Batch {
   }
 
   /** Adds a change to the batch. If the change does not fit, first applies the current batch and starts a new one. */
-  async add({ key, operation, bytes, revision, isOrdered }: Change): Promise<void> {
+  async add({ key, operation, bytes, revision, isOrdered }: CopiedChange): Promise<void> {
     const name = key.toString('latin1');
     const isFull = this.#operations.length >= OPERATIONS_MAX || this.#bytes + bytes > BYTES_MAX;
     const isApart = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;

@@ -9,7 +9,7 @@ import { Client } from '@quorate/client';
 import type { ClientResponse } from '@quorate/server/calling';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
-import { type Progress as Display, type Step, withProgress } from '../common/progress.js';
+import { type ProgressLine, type ProgressStep, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { clientFailure, settingsOf } from '../connection/client.js';
 import type { Reach } from '../connection/client-command.js';
@@ -17,8 +17,8 @@ import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
 import { errorTextOf, request } from '../connection/http.js';
 import { MigrationFailure } from './failure.js';
 import { type Grants, grantsOf, revokeOutdated, surplusOf } from './grants.js';
-import { Migration, type MigrationOptions, type Progress } from './migration.js';
-import type { Replacement } from './replacement.js';
+import { Migration, type MigrationOptions, type MigrationProgress } from './migration.js';
+import type { TargetReplacement } from './replacement.js';
 import { MARK_KEY, persistently } from './target.js';
 import { copyUsers } from './users.js';
 
@@ -36,7 +36,7 @@ export interface MigrateOptions {
 }
 
 const REPORT_MS = 1_000;
-const STEPS: Readonly<Record<Progress['phase'], Step>> = {
+const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
   copy: { label: 'copying', unit: 'keys' },
   follow: { label: 'following', unit: 'changes' },
   verify: { label: 'comparing source and target' },
@@ -62,7 +62,7 @@ export async function migrate(io: CliIo, options: MigrateOptions): Promise<void>
   if (!settings.untilSynced) io.err('copying, then following changes; an interrupt (Ctrl-C) cuts over\n');
   try {
     const users = usersFile === undefined ? {} : userSteps(io, source, target, usersFile);
-    const onReplace = ({ deleted, targetKeys }: Replacement): void =>
+    const onReplace = ({ deleted, targetKeys }: TargetReplacement): void =>
       io.err(`deletes ${deleted} of the target's ${targetKeys} keys, and overwrites the others\n`);
     const raise = raiser(target, { ...to, timeoutMs: DEFAULT_TIMEOUT_MS });
     const raiseRevision = async (above: number): Promise<boolean> => {
@@ -183,8 +183,8 @@ function raiser(target: Client, reach: Reach): (above: number) => Promise<string
   };
 }
 
-function displayOn(display: Display): (progress: Progress) => void {
-  let shown: Progress['phase'] | undefined;
+function displayOn(display: ProgressLine): (progress: MigrationProgress) => void {
+  let shown: MigrationProgress['phase'] | undefined;
   let changesBefore = 0;
   let changesSoFar = 0;
   return ({ phase, revision, sourceRevision, changes, keysLeft }) => {
@@ -201,7 +201,7 @@ function displayOn(display: Display): (progress: Progress) => void {
 }
 
 /** Without a terminal, progress is a line each REPORT_MS, for a log. */
-function reporter(io: CliIo): (progress: Progress) => void {
+function reporter(io: CliIo): (progress: MigrationProgress) => void {
   let saidMs = -Infinity;
   return ({ phase, revision, sourceRevision, changes, keysLeft, leases }) => {
     const nowMs = performance.now();

@@ -23,7 +23,7 @@ export interface TargetKey {
   readonly lease: bigint;
 }
 
-export class Difference {
+export class TargetDifference {
   readonly #copiedRevision: number;
   readonly #isRaised: boolean;
   readonly #target: Map<string, TargetKey>;

@@ -18,15 +18,15 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
-import { Batch } from './batch.js';
-import { Difference, type SourceKey, type TargetKey } from './difference.js';
+import { CopyBatch } from './batch.js';
+import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
 import { MigrationFailure } from './failure.js';
 import { LeaseMirror } from './lease-mirror.js';
-import { checkReplacement, type Replacement } from './replacement.js';
-import { isMark, persistently, Target } from './target.js';
-import { type Contents, contentsOf } from './verify.js';
+import { checkReplacement, type TargetReplacement } from './replacement.js';
+import { isMark, MigrationTarget, persistently } from './target.js';
+import { contentsOf, type StoreDigest } from './verify.js';
 
-export interface Progress {
+export interface MigrationProgress {
   readonly phase: 'copy' | 'follow' | 'verify';
   readonly revision: number;
   /** Latest known revision of the source. */
@@ -49,7 +49,7 @@ export interface MigrationOptions {
    */
   readonly replaceTarget: boolean | number;
   /** Called before any key of the target is deleted. */
-  readonly onReplace?: (replacement: Replacement) => void;
+  readonly onReplace?: (replacement: TargetReplacement) => void;
   /** Called when the target has passed all checks, before anything is written to it. */
   readonly onAccepted?: () => Promise<void>;
   /** Called at the cut-over, each time that the keys are found equal. If it rejects, another run continues the migration. */
@@ -60,7 +60,7 @@ export interface MigrationOptions {
   readonly cutOver: AbortSignal;
   /** Maximum keys copied per second, or 0 for no limit. */
   readonly keysPerSecond: number;
-  readonly onProgress: (progress: Progress) => void;
+  readonly onProgress: (progress: MigrationProgress) => void;
   /**
    * Raises the target's revision to more than `above`, and marks all earlier history as compacted. This protects clients that move from the
    * source to the target. If such a client resumes a watch at a source revision, it gets a compaction error instead of silently missing
@@ -69,7 +69,7 @@ export interface MigrationOptions {
   readonly raiseRevision?: (above: number) => Promise<boolean>;
 }
 
-export interface MigrationResult extends Contents {
+export interface MigrationResult extends StoreDigest {
   readonly sourceRevision: number;
   readonly targetRevision: number;
   readonly leases: number;
@@ -94,7 +94,7 @@ const RESTARTS_MAX = 20;
 
 export class Migration {
   readonly #options: MigrationOptions;
-  readonly #target: Target;
+  readonly #target: MigrationTarget;
   readonly #leases: LeaseMirror;
   #mustCompare: boolean;
   #changes = 0;
@@ -102,7 +102,7 @@ export class Migration {
   /** Revision that the target is known to exceed, or Infinity if the target cannot raise its revision. */
   #raisedAbove: number;
 
-  private constructor(options: MigrationOptions, target: Target, raisedAbove: number) {
+  private constructor(options: MigrationOptions, target: MigrationTarget, raisedAbove: number) {
     this.#raisedAbove = raisedAbove;
     this.#options = options;
     this.#target = target;
@@ -131,7 +131,7 @@ export class Migration {
       raisedAbove = await raise(options, from.revision);
       await options.onAccepted?.();
     };
-    const target = await Target.open(options.target, from.clusterId, mayReplace, onAccepted);
+    const target = await MigrationTarget.open(options.target, from.clusterId, mayReplace, onAccepted);
     return await new Migration(options, target, raisedAbove).#run();
   }
 
@@ -166,7 +166,7 @@ export class Migration {
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
     this.#sourceRevision = revision;
     await this.#stayAbove(revision);
-    const batch = new Batch(this.#target);
+    const batch = new CopyBatch(this.#target);
     const { leased, others } = await this.#list(revision, batch);
     const pace = {
       startedMs: performance.now(),
@@ -191,7 +191,7 @@ export class Migration {
     this.#mustCompare = false;
   }
 
-  async #copyPart(batch: Batch, part: readonly SourceKey[], revision: number): Promise<void> {
+  async #copyPart(batch: CopyBatch, part: readonly SourceKey[], revision: number): Promise<void> {
     for (const keyValue of await this.#values(part, revision))
       await this.#put(batch, keyValue, keyValue.createRevision);
     await batch.flush();
@@ -209,7 +209,10 @@ export class Migration {
   }
 
   /** Lists the source keys that must be copied, and deletes the keys that exist only in the target. */
-  async #list(revision: number, batch: Batch): Promise<Pick<ReturnType<Difference['finish']>, 'leased' | 'others'>> {
+  async #list(
+    revision: number,
+    batch: CopyBatch,
+  ): Promise<Pick<ReturnType<TargetDifference['finish']>, 'leased' | 'others'>> {
     const { source, target } = this.#options;
     const there = new Map<string, TargetKey>();
     if (this.#mustCompare) {
@@ -219,7 +222,7 @@ export class Migration {
       }
     }
     const leases = await this.#leases.attachments();
-    const difference = new Difference(there, this.#target.revision, this.#raisedAbove !== Infinity);
+    const difference = new TargetDifference(there, this.#target.revision, this.#raisedAbove !== Infinity);
     for await (const keyValue of source.kv.scan({ keysOnly: true, revision })) {
       if (isMark(keyValue)) throw new MigrationFailure('the source is itself being filled by a migration');
       const { createRevision, modRevision } = keyValue;
@@ -252,7 +255,7 @@ export class Migration {
     if (revision > this.#raisedAbove) this.#raisedAbove = await raise(this.#options, revision);
   }
 
-  async #put(batch: Batch, { key, value, modRevision, lease: id }: KeyValue, revision: number): Promise<void> {
+  async #put(batch: CopyBatch, { key, value, modRevision, lease: id }: KeyValue, revision: number): Promise<void> {
     await this.#stayAbove(modRevision);
     const lease = await this.#leases.leaseFor(id);
     const operation = op.put(key, value, { lease });
@@ -269,7 +272,7 @@ export class Migration {
     const stop = new AbortController();
     const watch = source.watch({ startRevision: this.#target.revision + 1, signal: stop.signal });
     const batches = watch.batches();
-    const batch = new Batch(this.#target);
+    const batch = new CopyBatch(this.#target);
     let next = batches.next();
     // Avoid an unhandled rejection. If this method returns early, the pending read rejects later, when the watch is aborted.
     next.catch(() => undefined);
@@ -298,7 +301,7 @@ export class Migration {
   async #catchUp(
     batches: AsyncGenerator<WatchBatch, void, undefined>,
     pending: Promise<IteratorResult<WatchBatch, void>>,
-    batch: Batch,
+    batch: CopyBatch,
     end: number,
   ): Promise<number> {
     let next = pending;
@@ -313,7 +316,7 @@ export class Migration {
   }
 
   /** Applies a batch of watch events, up to and including revision `end`. */
-  async #apply(batch: Batch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
+  async #apply(batch: CopyBatch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
     for (const event of events) {
       const { modRevision } = event.keyValue;
       if (modRevision > end) break;
@@ -324,7 +327,7 @@ export class Migration {
     await batch.flush();
   }
 
-  async #applyOne(batch: Batch, { type, keyValue }: WatchEvent): Promise<void> {
+  async #applyOne(batch: CopyBatch, { type, keyValue }: WatchEvent): Promise<void> {
     const { key, modRevision: revision } = keyValue;
     if (type === 'put') {
       await this.#put(batch, keyValue, revision);
@@ -356,7 +359,7 @@ export class Migration {
     return { ...here, sourceRevision: end, targetRevision, leases, writtenSince: revision > end };
   }
 
-  #report(phase: Progress['phase'], keysLeft: number): void {
+  #report(phase: MigrationProgress['phase'], keysLeft: number): void {
     const { revision } = this.#target;
     const [changes, leases, sourceRevision] = [this.#changes, this.#leases.size, this.#sourceRevision];
     this.#options.onProgress({ phase, revision, sourceRevision, changes, keysLeft, leases });

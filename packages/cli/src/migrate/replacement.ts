@@ -2,7 +2,7 @@
 import type { Client } from '@quorate/client';
 import { MigrationFailure } from './failure.js';
 
-export interface Replacement {
+export interface TargetReplacement {
   /** Number of keys that exist only in the target and would be deleted. */
   readonly deleted: number;
   readonly targetKeys: number;
@@ -17,7 +17,7 @@ export async function checkReplacement(
   source: Client,
   target: Client,
   deletedMax: number | undefined,
-): Promise<Replacement> {
+): Promise<TargetReplacement> {
   const replacement = await compare(source, target);
   const { deleted, targetKeys, sourceKeys } = replacement;
   if (sourceKeys === 0) {
@@ -34,7 +34,7 @@ export async function checkReplacement(
 }
 
 /** Counts the keys that exist only in the target. Scans both clusters in key order and walks the two lists side by side. */
-async function compare(source: Client, target: Client): Promise<Replacement> {
+async function compare(source: Client, target: Client): Promise<TargetReplacement> {
   const there = source.kv.scan({ keysOnly: true });
   let [sourceKeys, targetKeys, deleted] = [0, 0, 0];
   let next = await there.next();

@@ -22,7 +22,7 @@ export interface MigrationMark {
   readonly revision: number;
 }
 
-export class Target {
+export class MigrationTarget {
   readonly client: Client;
   readonly sourceClusterId: string;
   /**
@@ -49,7 +49,7 @@ export class Target {
     sourceCluster: bigint,
     mayReplace: (keys: number) => Promise<void>,
     onAccepted?: () => Promise<void>,
-  ): Promise<Target> {
+  ): Promise<MigrationTarget> {
     const sourceClusterId = String(sourceCluster);
     const found = await persistently(() => client.kv.get(MARK_KEY));
     if (found !== undefined) {
@@ -60,7 +60,7 @@ export class Target {
         );
       }
       await onAccepted?.();
-      return new Target(client, mark, found.modRevision, true);
+      return new MigrationTarget(client, mark, found.modRevision, true);
     }
     const { count } = await persistently(() => client.kv.range({ countOnly: true }));
     if (count > 0) await mayReplace(count);
@@ -68,7 +68,7 @@ export class Target {
     const mark = { sourceClusterId, revision: 0 };
     const { created, revision } = await client.kv.create(MARK_KEY, JSON.stringify(mark));
     if (!created) throw new MigrationFailure('another migration has begun to fill the target');
-    return new Target(client, mark, revision, count > 0);
+    return new MigrationTarget(client, mark, revision, count > 0);
   }
 
   /** Source revision up to which all changes have been copied. */

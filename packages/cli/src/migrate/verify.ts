@@ -3,14 +3,14 @@ import { createHash } from 'node:crypto';
 import type { Client } from '@quorate/client';
 import { isMark } from './target.js';
 
-export interface Contents {
+export interface StoreDigest {
   readonly keys: number;
   /** SHA-256 of keys, values and leases, in hexadecimal. */
   readonly hash: string;
 }
 
 /** Counts and hashes the cluster's keys at the given revision, by default the latest. */
-export async function contentsOf(client: Client, revision?: number): Promise<Contents> {
+export async function contentsOf(client: Client, revision?: number): Promise<StoreDigest> {
   const digest = createHash('sha256');
   const numbers = Buffer.alloc(16);
   let keys = 0;

@@ -3,8 +3,8 @@
 import { operatingSystem } from '@quorate/replica/machine';
 import { RequestFailure, send } from '@quorate/server/calling';
 import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } from '@quorate/ui/protocol/playground';
-import type { Cluster } from './cluster.js';
-import type { Member } from './member.js';
+import type { PlaygroundCluster } from './cluster.js';
+import type { MemberProcess } from './member.js';
 import { MEMBERS_MAX, MEMBERS_MIN } from './sizes.js';
 import { secondsOf } from './words.js';
 
@@ -13,7 +13,7 @@ export class ActionRefused extends Error {
   override readonly name = 'ActionRefused';
 }
 
-export type Action =
+export type PlaygroundAction =
   | PlaygroundCalls['playground/member']['request']
   | ({ readonly kind: 'link' } & PlaygroundCalls['playground/link']['request'])
   | ({ readonly kind: 'reads' } & PlaygroundCalls['playground/reads']['request'])
@@ -22,7 +22,7 @@ export type Action =
 
 type Say = (text: string, why?: string) => void;
 
-const PROCESS_WORDS: Readonly<Record<Member['process'], string>> = {
+const PROCESS_WORDS: Readonly<Record<MemberProcess['process'], string>> = {
   starting: 'is starting',
   running: 'is running',
   paused: 'is paused',
@@ -36,16 +36,16 @@ const READS: Readonly<Record<ReadConsistency, string>> = {
 };
 
 export class Actions {
-  readonly #cluster: Cluster;
+  readonly #cluster: PlaygroundCluster;
   readonly #say: Say;
 
-  constructor(cluster: Cluster, say: Say) {
+  constructor(cluster: PlaygroundCluster, say: Say) {
     this.#cluster = cluster;
     this.#say = say;
   }
 
   /** Run one action at a time. A removal returns a function that waits for the cluster, so that other actions need not wait with it. */
-  async run(action: Action): Promise<(() => Promise<void>) | void> {
+  async run(action: PlaygroundAction): Promise<(() => Promise<void>) | void> {
     if ('member' in action) return await this.#onMember[action.kind](this.#find(action.member));
     switch (action.kind) {
       case 'add':
@@ -64,49 +64,50 @@ export class Actions {
     }
   }
 
-  readonly #onMember: Readonly<Record<MemberActionKind, (member: Member) => ReturnType<Actions['run']> | void>> = {
-    kill: async (member) => {
-      expect(member, 'starting', 'running', 'paused');
-      this.#say(`You killed ${member.name}.`, `Process ${member.pid} got SIGKILL. Its data directory stays.`);
-      await member.kill();
-    },
-    start: async (member) => {
-      expect(member, 'stopped', 'wiped');
-      const why = member.status === undefined ? 'It has no data, and asks to join.' : 'It reads its log from disk.';
-      this.#say(`You started ${member.name}.`, why);
-      await this.#cluster.start(member);
-    },
-    pause: (member) => {
-      expect(member, 'running');
-      if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
-      member.setPaused(true);
-      this.#say(
-        `You paused ${member.name}.`,
-        `Process ${member.pid} got SIGSTOP. Its ports stay open, but it does nothing.`,
-      );
-    },
-    resume: (member) => {
-      expect(member, 'paused');
-      member.setPaused(false);
-      this.#say(`You resumed ${member.name}.`, 'It continues where it stopped, with what it knew then.');
-    },
-    wipe: async (member) => {
-      expect(member, 'starting', 'running', 'paused', 'stopped');
-      this.#say(`You wiped ${member.name}.`, 'It is stopped, and its data directory is deleted.');
-      await member.wipe();
-    },
-    isolate: (member) => {
-      this.#setLinks(member, 'cut');
-      this.#say(`You isolated ${member.name}.`, 'All its links to other members are cut. Clients still reach it.');
-    },
-    reconnect: (member) => {
-      this.#setLinks(member, 'normal');
-      this.#say(`You reconnected ${member.name}.`);
-    },
-    remove: (member) => this.#remove(member),
-  };
+  readonly #onMember: Readonly<Record<MemberActionKind, (member: MemberProcess) => ReturnType<Actions['run']> | void>> =
+    {
+      kill: async (member) => {
+        expect(member, 'starting', 'running', 'paused');
+        this.#say(`You killed ${member.name}.`, `Process ${member.pid} got SIGKILL. Its data directory stays.`);
+        await member.kill();
+      },
+      start: async (member) => {
+        expect(member, 'stopped', 'wiped');
+        const why = member.status === undefined ? 'It has no data, and asks to join.' : 'It reads its log from disk.';
+        this.#say(`You started ${member.name}.`, why);
+        await this.#cluster.start(member);
+      },
+      pause: (member) => {
+        expect(member, 'running');
+        if (!operatingSystem().hasSignals) throw new ActionRefused('Windows has no signal that pauses a process.');
+        member.setPaused(true);
+        this.#say(
+          `You paused ${member.name}.`,
+          `Process ${member.pid} got SIGSTOP. Its ports stay open, but it does nothing.`,
+        );
+      },
+      resume: (member) => {
+        expect(member, 'paused');
+        member.setPaused(false);
+        this.#say(`You resumed ${member.name}.`, 'It continues where it stopped, with what it knew then.');
+      },
+      wipe: async (member) => {
+        expect(member, 'starting', 'running', 'paused', 'stopped');
+        this.#say(`You wiped ${member.name}.`, 'It is stopped, and its data directory is deleted.');
+        await member.wipe();
+      },
+      isolate: (member) => {
+        this.#setLinks(member, 'cut');
+        this.#say(`You isolated ${member.name}.`, 'All its links to other members are cut. Clients still reach it.');
+      },
+      reconnect: (member) => {
+        this.#setLinks(member, 'normal');
+        this.#say(`You reconnected ${member.name}.`);
+      },
+      remove: (member) => this.#remove(member),
+    };
 
-  #find(name: string): Member {
+  #find(name: string): MemberProcess {
     const { members } = this.#cluster;
     const member = members.find((one) => one.name === name);
     if (member !== undefined) return member;
@@ -114,7 +115,7 @@ export class Actions {
     throw new ActionRefused(`There is no member ${JSON.stringify(name.slice(0, 40))}. The members are ${names}.`);
   }
 
-  #link({ name: from }: Member, { name: to }: Member, state: LinkState): void {
+  #link({ name: from }: MemberProcess, { name: to }: MemberProcess, state: LinkState): void {
     if (from === to) throw new ActionRefused('A link joins two different members.');
     const { network, delaysMs } = this.#cluster;
     if (network.stateOf(from, to) === state) return;
@@ -124,7 +125,7 @@ export class Actions {
     this.#say(`You ${verb} the link between ${from} and ${to}.`, why);
   }
 
-  #setLinks({ name }: Member, state: LinkState): void {
+  #setLinks({ name }: MemberProcess, state: LinkState): void {
     for (const other of this.#cluster.members)
       if (other.name !== name) this.#cluster.network.set(name, other.name, state);
   }
@@ -147,7 +148,7 @@ export class Actions {
     }
   }
 
-  async #remove(member: Member): Promise<(() => Promise<void>) | void> {
+  async #remove(member: MemberProcess): Promise<(() => Promise<void>) | void> {
     const { name } = member;
     const { listed, running, state } = this.#cluster;
     if (!listed.some((one) => one.name === name)) {
@@ -167,7 +168,7 @@ export class Actions {
   }
 }
 
-function expect({ name, process }: Member, ...allowed: readonly Member['process'][]): void {
+function expect({ name, process }: MemberProcess, ...allowed: readonly MemberProcess['process'][]): void {
   if (!allowed.includes(process)) throw new ActionRefused(`${name} ${PROCESS_WORDS[process]}.`);
 }
 

@@ -1,6 +1,6 @@
 /** The calls that the page's Playground area makes. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { type BareContext, checks, conflict, stream, type Table, write } from '@quorate/server/page';
+import { type BareContext, checks, conflict, type PageCallTable, stream, write } from '@quorate/server/page';
 import type { PlaygroundCalls, PlaygroundUpdate } from '@quorate/ui/protocol/playground';
 import { ActionRefused } from './actions.js';
 import type { Playground } from './playground.js';
@@ -8,7 +8,7 @@ import type { Playground } from './playground.js';
 /** Milliseconds between two updates of a page. */
 const UPDATE_MS = 150;
 
-export function callsOf(playground: Playground): Table<PlaygroundCalls, BareContext> {
+export function callsOf(playground: Playground): PageCallTable<PlaygroundCalls, BareContext> {
   const act = async (action: Parameters<Playground['act']>[0]): Promise<Record<string, never>> => {
     await playground.act(action).catch((error: unknown) => {
       throw error instanceof ActionRefused ? conflict(error.message) : error;

@@ -4,8 +4,8 @@
  */
 import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
-import { Judge } from './judge.js';
-import type { Member } from './member.js';
+import { PlaygroundJudge } from './judge.js';
+import type { MemberProcess } from './member.js';
 
 const WRITE_EVERY_MS = 750;
 /** This interval does not divide the writer's, so that reads meet writes at all stages. */
@@ -17,7 +17,7 @@ const OUTCOMES = { acknowledged: 'ok', refused: 'rejected', unknown: 'unknown' }
 type Write = { readonly value: number; readonly via: string; outcome: WriteOutcome | 'pending' };
 
 export interface ClientsOptions {
-  readonly members: () => readonly Member[];
+  readonly members: () => readonly MemberProcess[];
   /** A client waits for four election timeouts, by which time a member without a leader has given up. */
   readonly electionMs: number;
   readonly onViolation: (evidence: string, consistency: ReadConsistency) => void;
@@ -25,12 +25,12 @@ export interface ClientsOptions {
 
 export class Clients {
   readonly #options: ClientsOptions;
-  readonly #judge: Judge;
+  readonly #judge: PlaygroundJudge;
   readonly #writes = { acknowledged: 0, refused: 0, unknown: 0 };
   readonly #reads = { succeeded: 0, failed: 0 };
   readonly #latest: Write[] = [];
   readonly #pendingWrites = new Set<Write>();
-  readonly #reading = new Set<Member>();
+  readonly #reading = new Set<MemberProcess>();
   /** Keys that the clients have left, and that are still to be deleted. */
   readonly #usedKeys: string[] = [];
   #timers: readonly NodeJS.Timeout[] = [];
@@ -41,7 +41,7 @@ export class Clients {
 
   constructor(options: ClientsOptions) {
     this.#options = options;
-    this.#judge = new Judge({
+    this.#judge = new PlaygroundJudge({
       nowMs: () => performance.now(),
       nextKey: () => `playground/counter-${(this.#keys += 1)}`,
       onDone: (key) => this.#usedKeys.push(key),
@@ -77,7 +77,7 @@ export class Clients {
   }
 
   /** A client cannot tell a paused member from a slow one, so paused members get requests too. */
-  #reachable(): readonly Member[] {
+  #reachable(): readonly MemberProcess[] {
     return this.#options.members().filter(({ process }) => process === 'running' || process === 'paused');
   }
 
@@ -85,9 +85,10 @@ export class Clients {
    * Every second write goes to a member that takes itself for the leader, so that a leader without a majority collects entries. Few
    * writes wait at each member, because the checker's work doubles with each concurrent write.
    */
-  #nextWriter(): Member | undefined {
+  #nextWriter(): MemberProcess | undefined {
     const turn = (this.#turns.write += 1);
-    const waitingAt = ({ name }: Member): number => [...this.#pendingWrites].filter(({ via }) => via === name).length;
+    const waitingAt = ({ name }: MemberProcess): number =>
+      [...this.#pendingWrites].filter(({ via }) => via === name).length;
     const leaders = this.#reachable().filter((one) => one.status?.role === 'leader' && waitingAt(one) < 2);
     const idle = this.#reachable().filter((one) => waitingAt(one) === 0);
     const choice = turn % 2 === 0 && leaders.length > 0 ? leaders : idle;
@@ -125,7 +126,7 @@ export class Clients {
   }
 
   async #send(
-    { address }: Member,
+    { address }: MemberProcess,
     request: Pick<ClientRequest, 'method' | 'path' | 'body'>,
   ): Promise<ClientResponse | RequestFailure> {
     try {

@@ -4,11 +4,11 @@ import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import type { PlaygroundMember, PlaygroundMessage, PlaygroundState } from '@quorate/ui/protocol/playground';
 import { Clients } from './clients.js';
 import type { Position } from './log-terms.js';
-import { Member, type MemberListener } from './member.js';
+import { type MemberListener, MemberProcess } from './member.js';
 import { lastOf, Narrator, type Tell } from './narrator.js';
-import { Network, type Sent } from './network.js';
+import { PlaygroundNetwork, type Sent } from './network.js';
 import { MEMBERS_MAX } from './sizes.js';
-import { type ClusterView, leaderOf, lossOf, summaryOf } from './summary.js';
+import { leaderOf, lossOf, type PlaygroundView, summaryOf } from './summary.js';
 import type { Workspace } from './workspace.js';
 
 /** Milliseconds between two requests for a member's status. */
@@ -21,7 +21,7 @@ const STARTING = {
   why: 'Each one is a process of its own.',
 } as const;
 
-export interface ClusterOptions {
+export interface PlaygroundClusterOptions {
   readonly workspace: Workspace;
   readonly size: number;
   readonly electionMs: number;
@@ -29,14 +29,14 @@ export interface ClusterOptions {
   readonly onMessage: (message: PlaygroundMessage) => void;
 }
 
-export class Cluster {
-  readonly network: Network;
+export class PlaygroundCluster {
+  readonly network: PlaygroundNetwork;
   readonly clients: Clients;
   /** Loopback is too fast to watch, so even a normal link delays messages. */
   readonly delaysMs: PlaygroundState['delaysMs'];
-  readonly #options: ClusterOptions;
+  readonly #options: PlaygroundClusterOptions;
   readonly #narrator: Narrator;
-  #members: readonly Member[] = [];
+  #members: readonly MemberProcess[] = [];
   #named = 0;
   /** The member list as of the highest index that any member has applied. */
   #listed: Pick<MemberStatus, 'appliedIndex' | 'members'> = { appliedIndex: 0, members: [] };
@@ -46,12 +46,12 @@ export class Cluster {
   #isStarted = false;
   #lastExit = '';
 
-  constructor(options: ClusterOptions) {
+  constructor(options: PlaygroundClusterOptions) {
     const { electionMs, tell } = options;
     this.#options = options;
     this.#narrator = new Narrator(tell, electionMs);
     this.delaysMs = { normal: Math.round(electionMs / 15), slow: Math.round(Math.min(electionMs / 3, SLOW_MS_MAX)) };
-    this.network = new Network({
+    this.network = new PlaygroundNetwork({
       delaysMs: this.delaysMs,
       onSent: (sent) => this.#sent(sent),
       onDelivered: (sent) => this.#delivered(sent),
@@ -66,7 +66,7 @@ export class Cluster {
     });
   }
 
-  get members(): readonly Member[] {
+  get members(): readonly MemberProcess[] {
     return this.#members;
   }
 
@@ -76,15 +76,15 @@ export class Cluster {
   }
 
   /** The running members, those that can serve best first. */
-  get running(): readonly Member[] {
+  get running(): readonly MemberProcess[] {
     const leader = leaderOf(this.#members);
-    const rankOf = (one: Member): number => (one === leader ? 0 : one.status?.leaderId === 0 ? 2 : 1);
+    const rankOf = (one: MemberProcess): number => (one === leader ? 0 : one.status?.leaderId === 0 ? 2 : 1);
     return this.#members.filter(({ process }) => process === 'running').toSorted((a, b) => rankOf(a) - rankOf(b));
   }
 
   get state(): PlaygroundState {
     const members = this.#members;
-    const view: ClusterView = {
+    const view: PlaygroundView = {
       members,
       voters: this.listed.filter(({ voter }) => voter),
       isCut: (one, other) => this.network.stateOf(one, other) === 'cut',
@@ -110,7 +110,7 @@ export class Cluster {
   async bootstrap(signal: AbortSignal): Promise<void> {
     const { size } = this.#options;
     while (this.#members.length < size) await this.create();
-    await Member.choosePorts(this.#members);
+    await MemberProcess.choosePorts(this.#members);
     const settings = { ...this.#settings(this.#members), QUORATE_EXPECT: String(size) };
     for (const member of this.#members) member.start(settings);
     this.#poller = setInterval(() => {
@@ -125,16 +125,16 @@ export class Cluster {
   }
 
   /** Adds a member to the playground, without starting it. */
-  async create(): Promise<Member> {
-    const member = new Member(`node${(this.#named += 1)}`, this.#options.workspace, this.#listener);
+  async create(): Promise<MemberProcess> {
+    const member = new MemberProcess(`node${(this.#named += 1)}`, this.#options.workspace, this.#listener);
     member.peerAddress = await this.network.open(member.name, () => member.peerPort);
     this.#members = [...this.#members, member];
     return member;
   }
 
   /** Starts a member after the bootstrap. Without data it can only join, so wiped members never form a second cluster. */
-  async start(member: Member): Promise<void> {
-    await Member.choosePorts([member]);
+  async start(member: MemberProcess): Promise<void> {
+    await MemberProcess.choosePorts([member]);
     // The member may have been removed meanwhile.
     if (!this.#members.includes(member)) return;
     const others = new Set([...this.running, ...this.#members].filter((one) => one !== member));
@@ -143,7 +143,7 @@ export class Cluster {
   }
 
   /** Ends a member that is no part of the cluster, and deletes its data. */
-  async discard(member: Member): Promise<void> {
+  async discard(member: MemberProcess): Promise<void> {
     this.#members = this.#members.filter((one) => one !== member);
     this.network.close(member.name);
     this.#narrator.removed(member.name);
@@ -156,7 +156,7 @@ export class Cluster {
     await Promise.all(this.#members.map((member) => this.discard(member)));
   }
 
-  #settings(toJoin: readonly Member[]): Readonly<Record<string, string>> {
+  #settings(toJoin: readonly MemberProcess[]): Readonly<Record<string, string>> {
     const { electionMs } = this.#options;
     return {
       SERVICE_RAFT_JOIN_ADDR: toJoin.map(({ address }) => address).join(','),
@@ -210,7 +210,7 @@ export class Cluster {
     if (member !== undefined && (type === 'append' || type === 'heartbeat')) member.heardAtMs = performance.now();
   }
 
-  #describe({ name, process, pid, address, status, heardAtMs }: Member): PlaygroundMember {
+  #describe({ name, process, pid, address, status, heardAtMs }: MemberProcess): PlaygroundMember {
     const leader = status?.members.find(({ id }) => id === status.leaderId)?.name;
     const commitIndex = status?.commitIndex ?? 0;
     const tail = status === undefined ? [] : this.#narrator.terms.tail(lastOf(status), TAIL_ENTRIES);
@@ -235,7 +235,7 @@ const SERIALIZABLE_CAUSE =
   'A serializable read returns the member’s own copy without asking the leader, and that copy can be behind.';
 const LINEARIZABLE_CAUSE = 'Unless you changed the writer’s key yourself, this is a bug in Quorate.';
 
-function has(list: readonly MemberInfo[], { name }: Member): boolean {
+function has(list: readonly MemberInfo[], { name }: MemberProcess): boolean {
   return list.some((one) => one.name === name);
 }
 

@@ -5,11 +5,11 @@
  * independent. So the clients move to a new key when a key's history is long, and that history is dropped after its last check.
  */
 import { checkKey, type Operation } from '@quorate/simulator';
-import type { Verdict } from '@quorate/ui/protocol/playground';
+import type { LinearizabilityVerdict } from '@quorate/ui/protocol/playground';
 
 /** Number of operations after which the clients leave a key. */
 export const KEY_OPERATIONS_MAX = 200;
-const NO_VERDICT: Verdict = { kind: 'linearizable', operations: 0, violations: 0 };
+const NO_VERDICT: LinearizabilityVerdict = { kind: 'linearizable', operations: 0, violations: 0 };
 
 export interface JudgeOptions {
   readonly nowMs: () => number;
@@ -19,7 +19,7 @@ export interface JudgeOptions {
   readonly onFirstViolation: (evidence: string) => void;
 }
 
-export class Judge {
+export class PlaygroundJudge {
   readonly #options: JudgeOptions;
   readonly #histories = new Map<string, Set<Operation>>();
   #key: string;
@@ -32,7 +32,7 @@ export class Judge {
     this.#key = options.nextKey();
   }
 
-  get verdict(): Verdict {
+  get verdict(): LinearizabilityVerdict {
     return this.#verdict;
   }
 

@@ -14,14 +14,14 @@ import type { Child, Workspace } from './workspace.js';
 export type LogLine = Readonly<Record<string, unknown>>;
 
 export interface MemberListener {
-  logged(member: Member, line: LogLine): void;
+  logged(member: MemberProcess, line: LogLine): void;
   /** The member's status has been read. `before` is the previous one of the same data directory. */
-  reported(member: Member, status: MemberStatus, before: MemberStatus | undefined): void;
+  reported(member: MemberProcess, status: MemberStatus, before: MemberStatus | undefined): void;
   /** The process has ended without being killed by the playground. */
-  exited(member: Member, reason: string): void;
+  exited(member: MemberProcess, reason: string): void;
 }
 
-export class Member {
+export class MemberProcess {
   readonly name: string;
   /** The address of the member's relay. */
   peerAddress = '';
@@ -68,7 +68,7 @@ export class Member {
   }
 
   /** Chooses the ports for the next start. A member keeps its ports unless another program has taken one meanwhile. */
-  static async choosePorts(members: readonly Member[]): Promise<void> {
+  static async choosePorts(members: readonly MemberProcess[]): Promise<void> {
     // All ports are held until the last is chosen, so that none is chosen twice.
     const held: (() => Promise<unknown>)[] = [];
     const hold = async (wanted: number): Promise<number> => {

@@ -18,7 +18,7 @@ import {
 } from '@quorate/replica/formats';
 import { nodePlatform } from '@quorate/replica/machine';
 import type { LinkState } from '@quorate/ui/protocol/playground';
-import { Relay, type Route } from './relay.js';
+import { type RelayRules, TcpRelay } from './relay.js';
 
 const RAFT_FRAMES: ReadonlySet<number | undefined> = new Set(Object.values(RAFT_CODES));
 
@@ -37,14 +37,14 @@ export interface NetworkOptions {
   readonly onDelivered: (sent: Sent) => void;
 }
 
-interface Connection extends Route {
+interface Connection extends RelayRules {
   /** The sender's name, once its hello has arrived. */
   from?: string;
 }
 
-export class Network {
+export class PlaygroundNetwork {
   readonly #options: NetworkOptions;
-  readonly #relays = new Map<string, Relay<Connection>>();
+  readonly #relays = new Map<string, TcpRelay<Connection>>();
   readonly #states = new Map<string, LinkState>();
 
   constructor(options: NetworkOptions) {
@@ -53,7 +53,7 @@ export class Network {
 
   /** Opens a member's relay, and resolves with its address. `port` returns the member's own peer port while it has a process. */
   async open(name: string, port: () => number | undefined): Promise<string> {
-    const relay = await Relay.open(port, (cut) => this.#connectionTo(name, cut));
+    const relay = await TcpRelay.open(port, (cut) => this.#connectionTo(name, cut));
     this.#relays.set(name, relay);
     return relay.address;
   }

@@ -5,8 +5,8 @@ import type {
   PlaygroundState,
   PlaygroundUpdate,
 } from '@quorate/ui/protocol/playground';
-import { type Action, ActionRefused, Actions } from './actions.js';
-import { Cluster } from './cluster.js';
+import { ActionRefused, Actions, type PlaygroundAction } from './actions.js';
+import { PlaygroundCluster } from './cluster.js';
 import type { Tell } from './narrator.js';
 import { Workspace } from './workspace.js';
 
@@ -28,7 +28,7 @@ export class Playground {
   readonly #messages: { readonly id: number; readonly message: PlaygroundMessage }[] = [];
   /** The id of the latest event or message. */
   #lastId = 0;
-  #cluster: Cluster;
+  #cluster: PlaygroundCluster;
   /** Settles when the actions so far are over. */
   #busy: Promise<unknown> = Promise.resolve();
 
@@ -68,7 +68,7 @@ export class Playground {
   }
 
   /** Rejects with ActionRefused if the action does not fit the cluster's state. */
-  async act(action: Action | { readonly kind: 'reset' }): Promise<void> {
+  async act(action: PlaygroundAction | { readonly kind: 'reset' }): Promise<void> {
     const finish = await this.#inTurn(async () => {
       if (action.kind === 'reset') return await this.#reset();
       if (this.state.phase === 'starting') throw new ActionRefused('The cluster did not start. Start afresh.');
@@ -102,12 +102,12 @@ export class Playground {
     await this.#cluster.bootstrap(this.#stop.signal);
   }
 
-  #newCluster(): Cluster {
+  #newCluster(): PlaygroundCluster {
     const { members: size, electionMs } = this.#options;
     const onMessage = (message: PlaygroundMessage): void => {
       if (this.#messages.push({ id: (this.#lastId += 1), message }) > MESSAGES_KEPT) this.#messages.shift();
     };
-    return new Cluster({ workspace: this.#workspace, size, electionMs, tell: this.#tell, onMessage });
+    return new PlaygroundCluster({ workspace: this.#workspace, size, electionMs, tell: this.#tell, onMessage });
   }
 
   readonly #tell: Tell = (tone, text, why = '') => {

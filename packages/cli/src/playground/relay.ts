@@ -13,7 +13,7 @@ export interface Passage {
 }
 
 /** The owner's rules for one connection. */
-export interface Route {
+export interface RelayRules {
   /** Takes a chunk for the member. An error ends the connection. */
   onward(chunk: Buffer): Passage;
   back(): Passage;
@@ -21,17 +21,17 @@ export interface Route {
   closing?(): Promise<unknown> | undefined;
 }
 
-export class Relay<Rules extends Route = Route> {
+export class TcpRelay<Rules extends RelayRules = RelayRules> {
   readonly #server = createServer({ noDelay: true });
   readonly #cuts = new Map<Rules, () => void>();
   #address = '';
 
   /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and loses the bytes on their way. */
-  static async open<Rules extends Route>(
+  static async open<Rules extends RelayRules>(
     port: () => number | undefined,
     routeOf: (cut: () => void) => Rules,
-  ): Promise<Relay<Rules>> {
-    const relay = new Relay<Rules>();
+  ): Promise<TcpRelay<Rules>> {
+    const relay = new TcpRelay<Rules>();
     const server = relay.#server.on('connection', (socket) => relay.#accept(socket, port(), routeOf));
     await once(server.listen(0, HOST), 'listening');
     relay.#address = `${HOST}:${(server.address() as AddressInfo).port}`;
@@ -73,7 +73,7 @@ export class Relay<Rules extends Route = Route> {
 }
 
 /** Copies chunks in order. The target closes after the source's last chunk. */
-function forward(source: Socket, target: Socket, route: Route, plan: (chunk: Buffer) => Passage): void {
+function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk: Buffer) => Passage): void {
   let heldBytes = 0;
   let previous: Promise<unknown> = Promise.resolve();
   source.on('data', (chunk: Buffer) => {

@@ -2,14 +2,14 @@
 import type { MemberInfo } from '@quorate/replica';
 import type { PlaygroundState } from '@quorate/ui/protocol/playground';
 import type { LogTerms, Position } from './log-terms.js';
-import type { Member } from './member.js';
+import type { MemberProcess } from './member.js';
 import { lastOf } from './narrator.js';
 import { countOf, listOf, majorityOf } from './words.js';
 
 type Summary = PlaygroundState['summary'];
-type Seen = Pick<Member, 'name' | 'process' | 'status'>;
+type Seen = Pick<MemberProcess, 'name' | 'process' | 'status'>;
 
-export interface ClusterView {
+export interface PlaygroundView {
   readonly members: readonly Seen[];
   readonly voters: readonly MemberInfo[];
   readonly isCut: (one: string, other: string) => boolean;
@@ -21,7 +21,7 @@ export function leaderOf<One extends Seen>(members: readonly One[]): One | undef
   return leaders.toSorted((a, b) => (b.status?.term ?? 0) - (a.status?.term ?? 0))[0];
 }
 
-export function summaryOf(view: ClusterView): Summary {
+export function summaryOf(view: PlaygroundView): Summary {
   const { members, voters, isCut } = view;
   const majority = majorityOf(voters.length);
   const running = withData(view).filter(({ process }) => process === 'running');
@@ -49,7 +49,7 @@ export function summaryOf(view: ClusterView): Summary {
 }
 
 /** Returns undefined unless so many voters have lost their data that the rest can never form a majority. */
-export function lossOf(view: ClusterView, committed: Position, terms: LogTerms): Summary | undefined {
+export function lossOf(view: PlaygroundView, committed: Position, terms: LogTerms): Summary | undefined {
   const survivors = withData(view);
   const { length: voters } = view.voters;
   if (survivors.length >= majorityOf(voters)) return undefined;
@@ -68,6 +68,6 @@ export function lossOf(view: ClusterView, committed: Position, terms: LogTerms):
 }
 
 /** Returns the voters that still have their data directories. A wiped member comes back under another id. */
-function withData({ members, voters }: ClusterView): readonly Seen[] {
+function withData({ members, voters }: PlaygroundView): readonly Seen[] {
   return members.filter(({ status }) => voters.some(({ id }) => id === status?.id));
 }

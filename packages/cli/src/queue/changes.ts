@@ -3,11 +3,11 @@ import type { JobState, Queue } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { changedNumberIn } from './json-numbers.js';
 import { requireQueue } from './reports.js';
 
-export interface AddOptions extends ClientOptions {
+export interface JobAddFlags extends ClientFlags {
   readonly id?: string;
   readonly delay?: number;
   readonly priority?: number;
@@ -15,7 +15,7 @@ export interface AddOptions extends ClientOptions {
   readonly attempts?: number;
 }
 
-export interface ChosenJobs extends ClientOptions {
+export interface ChosenJobs extends ClientFlags {
   /** The state of the jobs to change, or true for the only state to which the change applies. */
   readonly all?: JobState | true;
 }
@@ -31,7 +31,7 @@ const QUEUE_CHANGES = { pause: 'paused', resume: 'resumed', destroy: 'destroyed'
 /** Number of jobs that are changed at a time. */
 const CHANGED_MAX = 16;
 
-export async function add(io: CliIo, name: string, json: string, options: AddOptions): Promise<void> {
+export async function add(io: CliIo, name: string, json: string, options: JobAddFlags): Promise<void> {
   const { id, delay, priority = 0, group, attempts } = options;
   let value: unknown;
   try {
@@ -102,7 +102,7 @@ export async function changeQueue(
   io: CliIo,
   change: keyof typeof QUEUE_CHANGES,
   name: string,
-  options: ClientOptions,
+  options: ClientFlags,
 ): Promise<void> {
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);

@@ -1,9 +1,9 @@
 /** Defines the options and help text for `quorate queue`. The implementation is loaded on demand. */
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, clientCommand, examples, parseDuration } from '../connection/client-command.js';
-import type { AddOptions, ChosenJobs } from './changes.js';
-import type { JobsOptions } from './reports.js';
+import { type ClientFlags, clientCommand, examples, parseDuration } from '../connection/client-command.js';
+import type { ChosenJobs, JobAddFlags } from './changes.js';
+import type { JobsFlags } from './reports.js';
 
 const STATES = ['running', 'waiting', 'delayed', 'failed'] as const;
 
@@ -24,11 +24,11 @@ function integerFrom(least: number): (value: string) => number {
 function addReports(queue: Command, io: CliIo): void {
   const list = clientCommand(queue, 'list', 'List the queues, with their numbers of jobs and workers.')
     .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
-    .action(async (prefix: string, options: ClientOptions) => (await import('./reports.js')).list(io, prefix, options));
+    .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
   examples(list, 'quorate queue list', 'quorate queue list app/ --json');
   clientCommand(queue, 'show', 'Show the numbers of jobs in a queue, and its workers with their settings.')
     .argument('<queue>')
-    .action(async (name: string, options: ClientOptions) => (await import('./reports.js')).show(io, name, options));
+    .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));
   const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
     .argument('<queue>')
     .addOption(
@@ -38,12 +38,12 @@ function addReports(queue: Command, io: CliIo): void {
       ]),
     )
     .option('--limit <number>', 'most jobs to print; 0 for all', integerFrom(0), 100)
-    .action(async (name: string, options: JobsOptions) => (await import('./reports.js')).jobs(io, name, options));
+    .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   examples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
   clientCommand(queue, 'get', 'Show one job in full.')
     .argument('<queue>')
     .argument('<id>')
-    .action(async (name: string, id: string, options: ClientOptions) =>
+    .action(async (name: string, id: string, options: ClientFlags) =>
       (await import('./reports.js')).get(io, name, id, options),
     );
 }
@@ -57,7 +57,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
     .option('--priority <number>', 'jobs with a higher priority start first (default: 0)', integerFrom(-1_000_000))
     .option('--group <name>', 'the jobs of one group run one at a time, in order (default: none)')
     .option('--attempts <number>', "most attempts (default: the worker's setting)", integerFrom(1))
-    .action(async (name: string, value: string, options: AddOptions) =>
+    .action(async (name: string, value: string, options: JobAddFlags) =>
       (await import('./changes.js')).add(io, name, value, options),
     );
   examples(add, `quorate queue add mail '{"to":"ada@example.com"}' --delay 5m`);
@@ -89,7 +89,7 @@ function addQueueChanges(queue: Command, io: CliIo): void {
   for (const [change, description] of descriptions) {
     clientCommand(queue, change, description)
       .argument('<queue>')
-      .action(async (name: string, options: ClientOptions) =>
+      .action(async (name: string, options: ClientFlags) =>
         (await import('./changes.js')).changeQueue(io, change, name, options),
       );
   }

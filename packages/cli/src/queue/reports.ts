@@ -11,9 +11,9 @@ import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table, whileOutputIsOpen } from '../common/io.js';
 import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 
-export interface JobsOptions extends ClientOptions {
+export interface JobsFlags extends ClientFlags {
   readonly state?: JobState;
   readonly limit: number;
 }
@@ -27,7 +27,7 @@ const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED'
 type Row = readonly (string | undefined)[];
 type Summary = QueueCounts & { readonly name: string };
 
-export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+export async function list(io: CliIo, prefix: string, options: ClientFlags): Promise<void> {
   await withStore(io, options, async (store) => {
     const names = await store.queues({ prefix });
     const summaries: Summary[] = [];
@@ -41,7 +41,7 @@ export async function list(io: CliIo, prefix: string, options: ClientOptions): P
   });
 }
 
-export async function show(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+export async function show(io: CliIo, name: string, options: ClientFlags): Promise<void> {
   await withStore(io, options, async (store) => {
     const summary = { name, ...(await requireQueue(store, name)) };
     const workers = await store.queue(name).workers();
@@ -52,7 +52,7 @@ export async function show(io: CliIo, name: string, options: ClientOptions): Pro
   });
 }
 
-export async function jobs(io: CliIo, name: string, options: JobsOptions): Promise<void> {
+export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise<void> {
   const { state, limit, json } = options;
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
@@ -72,7 +72,7 @@ export async function jobs(io: CliIo, name: string, options: JobsOptions): Promi
   });
 }
 
-export async function get(io: CliIo, name: string, id: string, options: ClientOptions): Promise<void> {
+export async function get(io: CliIo, name: string, id: string, options: ClientFlags): Promise<void> {
   const found = await withStore(io, options, (store) => store.queue(name).get(id));
   const job = found && printed(found);
   if (job === undefined) throw new CliFailure(EXIT.notFound, `${printable(name)} has no job ${printable(id)}`);

@@ -2,7 +2,7 @@
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { requireSchedule } from './reports.js';
 
 const CHANGES = { trigger: 'triggered', pause: 'paused', resume: 'resumed', destroy: 'destroyed' } as const;
@@ -11,7 +11,7 @@ export async function changeSchedule(
   io: CliIo,
   change: keyof typeof CHANGES,
   name: string,
-  options: ClientOptions,
+  options: ClientFlags,
 ): Promise<void> {
   await withStore(io, options, async (store) => {
     const { processes } = await requireSchedule(store, name);

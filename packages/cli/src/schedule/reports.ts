@@ -4,7 +4,7 @@ import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { durationOf, timeOf } from '../common/times.js';
 import { withStore } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 
 /** Number of schedules that are read at a time. */
 const READ_MAX = 32;
@@ -12,7 +12,7 @@ const HEAD = ['SCHEDULE', 'STATE', 'PATTERN', 'ZONE', 'LAST RUN', 'RESULT', 'NEX
 const RUNS_HEAD = ['PLANNED', 'STARTED', 'BY', 'ATTEMPT', 'PROCESS', 'DURATION', 'RESULT'];
 const PROCESSES_HEAD = ['PROCESS', 'SINCE', 'PATTERN', 'ZONE', 'ATTEMPTS', 'TTL'];
 
-export async function list(io: CliIo, prefix: string, options: ClientOptions): Promise<void> {
+export async function list(io: CliIo, prefix: string, options: ClientFlags): Promise<void> {
   await withStore(io, options, async (store) => {
     const names = await store.schedules({ prefix });
     const all: ScheduleStatus[] = [];
@@ -24,7 +24,7 @@ export async function list(io: CliIo, prefix: string, options: ClientOptions): P
   });
 }
 
-export async function show(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+export async function show(io: CliIo, name: string, options: ClientFlags): Promise<void> {
   const status = await withStore(io, options, (store) => requireSchedule(store, name));
   const { triggeredAt, running, interrupted } = status;
   const runs = [

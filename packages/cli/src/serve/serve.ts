@@ -89,7 +89,7 @@ function forcing(modules: ServeModules): ServeModules {
   return { ...modules, openMember };
 }
 
-export interface RunOptions {
+export interface ServeRunOptions {
   readonly etcdOptions?: EtcdOptions;
   /** Reads the settings again. Without this function, they never change. */
   readonly read?: () => ConfigResult;
@@ -107,7 +107,7 @@ export interface RunOptions {
 export async function runServer(
   config: Config,
   load: () => Promise<ServeModules>,
-  options: RunOptions = {},
+  options: ServeRunOptions = {},
 ): Promise<void> {
   const problem = serverProblem(process.versions);
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
@@ -164,7 +164,7 @@ const KEPT_MEMBERS = 3;
 async function runMember(
   config: Config,
   modules: ServerModules & { readonly signal: AbortSignal },
-  { etcdOptions, onReady, onServing }: RunOptions,
+  { etcdOptions, onReady, onServing }: ServeRunOptions,
 ): Promise<Ending> {
   const { log, signal } = modules;
   const server = await startServer(config, modules, etcdOptions);

@@ -1,7 +1,7 @@
 /** The definition of `quorate ui`. */
 import type { Command } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, contextOf, examples, timeoutOption } from '../connection/client-command.js';
+import { type ClientFlags, contextOf, examples, timeoutOption } from '../connection/client-command.js';
 import { addUserOption } from '../connection/credentials.js';
 import { endpointOption } from '../connection/endpoint-option.js';
 import { DEFAULT_TIMEOUT_MS } from '../connection/endpoints.js';
@@ -15,7 +15,7 @@ export function addUi(program: Command, io: CliIo, parsePort: (value: string) =>
     .option('--port <number>', 'port on 127.0.0.1 (default: a free one)', parsePort)
     .option('--read-only', 'refuse every write')
     .configureHelp({ showGlobalOptions: false })
-    .action(async (options: ClientOptions & { readonly port?: string; readonly readOnly?: boolean }) => {
+    .action(async (options: ClientFlags & { readonly port?: string; readonly readOnly?: boolean }) => {
       const { serveUi } = await import('./ui.js');
       await serveUi(contextOf(io, options), { port: Number(options.port ?? 0), isReadOnly: options.readOnly });
     });

@@ -7,7 +7,7 @@ import { CliFailure, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
 import type { Context } from '../connection/client-command.js';
 import { BeforeHistory, revisionOf, WrongClock } from '../keys/past.js';
-import type { Evidence } from './evidence.js';
+import type { UndoEvidence } from './evidence.js';
 
 /** Milliseconds after a force for which somebody may still have a revision from before it in mind. */
 const REMINDER_MS = 7 * 86_400_000;
@@ -24,7 +24,7 @@ function isRecent(timeMs: number): boolean {
  */
 export async function checkTime(
   context: Context,
-  evidence: Evidence,
+  evidence: UndoEvidence,
   timeMs: number,
   revision: number,
 ): Promise<boolean> {
@@ -66,7 +66,7 @@ export async function checkTime(
 /** Warns, and returns true, if another cluster was running at `timeMs`. It may have served on without writes while this one took none. */
 export async function checkRivals(
   { io }: Context,
-  { rivals = [] }: Evidence,
+  { rivals = [] }: UndoEvidence,
   timeMs: number,
   wasIdleSince: (sinceMs: number) => boolean | Promise<boolean>,
 ): Promise<boolean> {
@@ -85,7 +85,7 @@ export async function checkRivals(
 }
 
 /** Warns if the revision may have named another state too. Returns true if the backup shows that it has, or cannot rule it out. */
-export function checkRevision(context: Context, evidence: Evidence, revision: number): boolean {
+export function checkRevision(context: Context, evidence: UndoEvidence, revision: number): boolean {
   const { forces = [], losses = [], rivals = [], uncompared } = evidence;
   const caveat = evidence.caveat ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);
   const loss = losses.find(({ timeMs, reusedMax }) => {

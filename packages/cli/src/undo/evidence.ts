@@ -39,7 +39,7 @@ export interface Rival extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'
   readonly highestRevision: number;
 }
 
-export interface Evidence {
+export interface UndoEvidence {
   readonly forces?: MemberStatus['forces'];
   readonly clocks?: readonly ClockNote[];
   /** Newest first. */
@@ -52,7 +52,7 @@ export interface Evidence {
 }
 
 /** A bucket that is down must not stop an undo from the history, so a failure is a warning. */
-export async function evidenceOf(context: Context, flags: BucketFlags): Promise<Evidence> {
+export async function evidenceOf(context: Context, flags: BucketFlags): Promise<UndoEvidence> {
   const { io } = context;
   const signal = AbortSignal.timeout(LISTING_MS_MAX);
   let status = await statusOf(context).catch(() => undefined);
@@ -88,7 +88,7 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
   }
 }
 
-async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<Evidence> {
+async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<UndoEvidence> {
   const records = await readTimelines(archive, signal);
   // A set ends the loop even if forged records form a circle.
   const line = new Set([own]);
@@ -116,7 +116,7 @@ function branchesOf(
   line: readonly TimelineRecord[],
   unchosen: readonly string[],
   others: readonly Timeline[],
-): Pick<Evidence, 'losses' | 'rivals'> {
+): Pick<UndoEvidence, 'losses' | 'rivals'> {
   const losses: Loss[] = [];
   const rivals = others.flatMap((other) => (other.record === undefined ? [] : [rivalOf(other, other.record)]));
   for (const record of line) {
@@ -134,7 +134,7 @@ function branchesOf(
 }
 
 /** Returns the first full after the last files that a leader could not compare with its log. */
-function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): Evidence['uncompared'] {
+function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): UndoEvidence['uncompared'] {
   const timeline = timelines.findLast(({ id, notes }) => ids.has(id) && notes.unprovenIndex > 0);
   const full = timeline?.fulls.find((one) => one.record !== undefined && !isUnproven(one, timeline.notes));
   return timeline && (full?.record ?? { timeMs: Number.POSITIVE_INFINITY, revision: Number.POSITIVE_INFINITY });

@@ -9,10 +9,10 @@ import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { type BucketFlags, bucketSettings, requireSoundDates, warn, withBucket } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
 import { momentOf } from '../common/moment.js';
-import type { Progress } from '../common/progress.js';
+import type { ProgressLine } from '../common/progress.js';
 import type { Context } from '../connection/client-command.js';
 import { request } from '../connection/http.js';
-import type { Keys } from './plan.js';
+import type { OrderedKeys } from './plan.js';
 
 /** Keys that are read between two turns of the event loop, in which the connection to the cluster stays alive. */
 const PAGE_KEYS = 1000;
@@ -29,7 +29,7 @@ export interface PastState {
   /** The date of the state's last write. */
   readonly timeMs: number;
   readonly revision: number;
-  readonly keys: Keys;
+  readonly keys: OrderedKeys;
   readonly isEarlierTimeline: boolean;
   /** True if a warning has said that the state may not be this cluster's. */
   readonly isInDoubt: boolean;
@@ -38,7 +38,7 @@ export interface PastState {
 export async function readBackup(
   context: Context,
   { flags, target, prefix, shortfall }: BackupRequest,
-  progress: Progress,
+  progress: ProgressLine,
 ): Promise<PastState> {
   const { io } = context;
   const live = await statusOf(context);
@@ -137,7 +137,7 @@ export async function statusOf(context: Context): Promise<MemberStatus | undefin
   return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;
 }
 
-async function* keysOf(store: Store, prefix: Buffer): Keys {
+async function* keysOf(store: Store, prefix: Buffer): OrderedKeys {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(prefix.toString('latin1')));
   const walk = store.walkRange(rangeOf(key || '\0', rangeEnd));
   if ('kind' in walk) throw new Error(`the backup's keys cannot be read: ${walk.code}`);

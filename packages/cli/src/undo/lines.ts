@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import { printable } from '@quorate/server/common';
 import { textOfBytes } from '../common/argument-bytes.js';
 import { named } from '../keys/keys.js';
-import { type Difference, type Plan, SHOWN_BYTES } from './plan.js';
+import { SHOWN_BYTES, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** The characters of a value that a line shows. SHOWN_BYTES has room for more than these. */
 const VALUE_START = /^.{0,32}/su;
@@ -24,7 +24,7 @@ function valueText(value: Buffer): string {
   return `"${escaped(start)}"${start === text ? '' : '...'}`;
 }
 
-export function lineOf({ kind, key, value, present }: Difference): string {
+export function lineOf({ kind, key, value, present }: UndoWrite): string {
   switch (kind) {
     case 'create':
       return `+ ${keyText(key)}  ${valueText(value)}`;
@@ -41,12 +41,12 @@ export function lineOf({ kind, key, value, present }: Difference): string {
   }
 }
 
-export function jsonOf({ kind, key, value }: Difference): string {
+export function jsonOf({ kind, key, value }: UndoWrite): string {
   const hasValue = kind === 'create' || kind === 'change';
   return JSON.stringify({ kind, ...named('key', key), ...(hasValue && named('value', value)) });
 }
 
-export function summaryOf({ counts }: Plan): string {
+export function summaryOf({ counts }: UndoPlan): string {
   const skipped = counts.leased + counts.recipe;
   return `${counts.create} to bring back, ${counts.change} to change, ${counts.delete} to delete, ${skipped} skipped`;
 }

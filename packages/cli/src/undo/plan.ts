@@ -15,14 +15,14 @@ export interface Stored {
 }
 
 /** The keys of one state, in ascending order. */
-export type Keys = AsyncIterable<Stored>;
+export type OrderedKeys = AsyncIterable<Stored>;
 
 const KINDS = ['create', 'change', 'delete', 'leased', 'recipe'] as const;
 /** The write that puts a key back. `leased` and `recipe` are the reasons for which a key is skipped. */
-export type Kind = (typeof KINDS)[number];
+export type UndoKind = (typeof KINDS)[number];
 
-export interface Difference {
-  readonly kind: Kind;
+export interface UndoWrite {
+  readonly kind: UndoKind;
   readonly key: Buffer;
   /** The value to write. Empty unless the key is created or changed. */
   readonly value: Buffer;
@@ -34,7 +34,7 @@ export interface Difference {
   readonly dueMs: number;
 }
 
-export interface Scope {
+export interface UndoScope {
   readonly prefix: Buffer;
   readonly isOnlyMissing: boolean;
 }
@@ -55,22 +55,22 @@ const NOTHING = Buffer.alloc(0);
 const GROUPS = Buffer.from('/.queue/groups/');
 const SLASH = 0x2f;
 
-export function isWrite({ kind }: Difference): boolean {
+export function isWrite({ kind }: UndoWrite): boolean {
   return kind !== 'leased' && kind !== 'recipe';
 }
 
-export class Plan {
-  readonly counts: Record<Kind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
+export class UndoPlan {
+  readonly counts: Record<UndoKind, number> = { create: 0, change: 0, delete: 0, leased: 0, recipe: 0 };
   /** Whether the batches must be written one after another. */
   isOrdered = false;
   readonly #packed: Buffer[] = [];
-  #open: Difference[] = [];
+  #open: UndoWrite[] = [];
   #openBytes = 0;
 
   /** Compares two states. `compared` is called for each key. */
-  static async of(past: Keys, present: Keys, scope: Scope, compared: () => void): Promise<Plan> {
-    const plan = new Plan();
-    const ofGroups: { readonly difference: Difference; readonly rank: number }[] = [];
+  static async of(past: OrderedKeys, present: OrderedKeys, scope: UndoScope, compared: () => void): Promise<UndoPlan> {
+    const plan = new UndoPlan();
+    const ofGroups: { readonly difference: UndoWrite; readonly rank: number }[] = [];
     const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
     let [then, now] = [await next(thens), await next(nows)];
     while (then !== undefined || now !== undefined) {
@@ -96,15 +96,15 @@ export class Plan {
   }
 
   /** The differences in ascending order of keys, except for GROUPS, in batches that each fit into a transaction. */
-  *batches(): Generator<readonly Difference[], undefined> {
+  *batches(): Generator<readonly UndoWrite[], undefined> {
     for (const packed of this.#packed) yield unpack(packed);
   }
 
-  *[Symbol.iterator](): Generator<Difference> {
+  *[Symbol.iterator](): Generator<UndoWrite> {
     for (const batch of this.batches()) yield* batch;
   }
 
-  #add(difference: Difference): void {
+  #add(difference: UndoWrite): void {
     const { kind, key, value, present } = difference;
     const bytes = HEAD_BYTES + key.length + value.length + present.length;
     if (this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX) this.#pack();
@@ -137,8 +137,8 @@ async function next(keys: AsyncIterator<Stored, unknown>): Promise<Stored | unde
   return step.done === true ? undefined : step.value;
 }
 
-function unpack(packed: Buffer): Difference[] {
-  const differences: Difference[] = [];
+function unpack(packed: Buffer): UndoWrite[] {
+  const differences: UndoWrite[] = [];
   let at = 0;
   const part = (): Buffer => {
     const start = at + 4;
@@ -146,7 +146,7 @@ function unpack(packed: Buffer): Difference[] {
     return packed.subarray(start, at);
   };
   while (at < packed.length) {
-    const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as Kind, packed.readDoubleLE(at + 1)];
+    const [kind, modRevision] = [KINDS[packed.readUInt8(at)] as UndoKind, packed.readDoubleLE(at + 1)];
     const dueMs = packed.readDoubleLE(at + 9);
     at += 17;
     differences.push({ kind, modRevision, dueMs, key: part(), value: part(), present: part() });
@@ -154,7 +154,7 @@ function unpack(packed: Buffer): Difference[] {
   return differences;
 }
 
-function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: Scope): Difference | undefined {
+function differenceOf(then: Stored | undefined, now: Stored | undefined, scope: UndoScope): UndoWrite | undefined {
   const isSame = then !== undefined && now?.lease === then.lease && now.value.equals(then.value);
   if (isSame || (scope.isOnlyMissing && now !== undefined)) return undefined;
   const { key } = (then ?? now) as Stored;

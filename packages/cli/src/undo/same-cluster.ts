@@ -1,17 +1,17 @@
 /** Finds out whether the cluster that an undo has compared is still the one behind its endpoints, with all the undo's writes. */
 import type { ClientStore } from '@quorate/client';
-import { type Difference, isWrite, type Plan } from './plan.js';
+import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 /** Milliseconds for which the command waits for a cluster's status. */
 const STATUS_MS = 3000;
 
-export interface Identity {
+export interface ClusterAndTerm {
   readonly clusterId: bigint;
   readonly raftTerm: number;
 }
 
 /** A cluster that is away counts as unchanged. */
-export function identityNow({ client }: ClientStore, before: Identity): Promise<Identity> {
+export function identityNow({ client }: ClientStore, before: ClusterAndTerm): Promise<ClusterAndTerm> {
   return client.maintenance.status({ deadlineMs: STATUS_MS }).catch(() => before);
 }
 
@@ -22,11 +22,11 @@ export function identityNow({ client }: ClientStore, before: Identity): Promise<
 export async function missingWrites(
   store: ClientStore,
   prefix: Buffer,
-  plan: Plan,
+  plan: UndoPlan,
   comparedRevision: number,
-): Promise<Difference[]> {
+): Promise<UndoWrite[]> {
   const keys = store.kv.scan({ prefix })[Symbol.asyncIterator]();
-  const missing: Difference[] = [];
+  const missing: UndoWrite[] = [];
   let now = await keys.next();
   for (const one of plan) {
     while (now.done !== true && now.value.key.compare(one.key) < 0) now = await keys.next();

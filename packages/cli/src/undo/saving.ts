@@ -9,11 +9,11 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { CliIo } from '../common/io.js';
 import { named } from '../keys/keys.js';
-import type { Difference } from './plan.js';
+import type { UndoWrite } from './plan.js';
 
 /** Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Says where they are. */
-export function save(io: CliIo, revision: number, what: string, differences: Iterable<Difference>): void {
-  const [values, deletions]: [Difference[], Difference[]] = [[], []];
+export function save(io: CliIo, revision: number, what: string, differences: Iterable<UndoWrite>): void {
+  const [values, deletions]: [UndoWrite[], UndoWrite[]] = [[], []];
   // An imported delay would never expire, so its job would never start.
   for (const one of differences) if (one.dueMs === 0) (one.kind === 'delete' ? deletions : values).push(one);
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
@@ -30,12 +30,12 @@ export function save(io: CliIo, revision: number, what: string, differences: Ite
   }
 }
 
-function lineOf({ kind, key, value }: Difference): string {
+function lineOf({ kind, key, value }: UndoWrite): string {
   return `${JSON.stringify({ ...named('key', key), ...(kind !== 'delete' && named('value', value)) })}\n`;
 }
 
 /** Returns the place that has taken the lines. A container may have no directory that can be written. */
-function store(io: CliIo, name: string, differences: readonly Difference[]): string {
+function store(io: CliIo, name: string, differences: readonly UndoWrite[]): string {
   for (const directory of ['.', tmpdir()]) {
     try {
       const file = path.resolve(directory, name);
@@ -49,7 +49,7 @@ function store(io: CliIo, name: string, differences: readonly Difference[]): str
   return 'the standard output';
 }
 
-function writeNew(file: string, differences: readonly Difference[]): void {
+function writeNew(file: string, differences: readonly UndoWrite[]): void {
   // The values may be secrets.
   const descriptor = openSync(file, 'wx', 0o600);
   let isWhole = false;

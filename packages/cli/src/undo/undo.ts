@@ -4,20 +4,20 @@ import { type ClientStore, op, StoreError } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
-import { type Progress, withProgress } from '../common/progress.js';
+import { type ProgressLine, withProgress } from '../common/progress.js';
 import { onStopSignals } from '../common/signals.js';
 import { storeFailure, withStore } from '../connection/client.js';
-import { type ClientOptions, type Context, contextOf } from '../connection/client-command.js';
+import { type ClientFlags, type Context, contextOf } from '../connection/client-command.js';
 import { printLines } from '../keys/listing.js';
 import { BeforeHistory, revisionOf, wholeSecond } from '../keys/past.js';
 import type { PastOptions } from '../keys/past-options.js';
 import { jsonOf, keyText, lineOf, summaryOf } from './lines.js';
-import { type Difference, isWrite, type Keys, type Kind, Plan } from './plan.js';
-import { type Identity, identityNow, missingWrites } from './same-cluster.js';
+import { isWrite, type OrderedKeys, type UndoKind, UndoPlan, type UndoWrite } from './plan.js';
+import { type ClusterAndTerm, identityNow, missingWrites } from './same-cluster.js';
 import { save } from './saving.js';
 import { Unwritten, write } from './writing.js';
 
-export interface UndoOptions extends ClientOptions, PastOptions {
+export interface UndoOptions extends ClientFlags, PastOptions {
   readonly prefix: string;
   readonly onlyMissing?: boolean;
   readonly dryRun?: boolean;
@@ -41,11 +41,11 @@ interface Run {
   readonly store: ClientStore;
   readonly prefix: Buffer;
   /** The cluster before the comparison. */
-  readonly identity: Identity;
+  readonly identity: ClusterAndTerm;
 }
 
 interface Comparison {
-  readonly plan: Plan;
+  readonly plan: UndoPlan;
   readonly source: 'history' | 'backup';
   /** The revision to go back to. */
   readonly revision: number;
@@ -85,13 +85,13 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
  * The client follows its endpoints to a restored or forced cluster, which may lack writes that the old one has acknowledged. `named` is
  * given once the whole plan was written, and has the keys that the command has reported as skipped.
  */
-async function requireSameCluster(run: Run, comparison: Comparison, named?: readonly Difference[]): Promise<void> {
+async function requireSameCluster(run: Run, comparison: Comparison, named?: readonly UndoWrite[]): Promise<void> {
   const { context, store, prefix, identity } = run;
   const { plan, source, revision, presentRevision } = comparison;
   const { clusterId, raftTerm } = await identityNow(store, identity);
   const isReplaced = clusterId !== identity.clusterId;
   if (!isReplaced && named === undefined) return;
-  const all = (): Difference[] => [...plan].filter(isWrite);
+  const all = (): UndoWrite[] => [...plan].filter(isWrite);
   const skipped = new Set(named?.map(({ key }) => key.toString('latin1')));
   const found = isReplaced ? all() : await missingWrites(store, prefix, plan, presentRevision).catch(all);
   const missing = found.filter(({ key }) => !skipped.has(key.toString('latin1')));
@@ -122,11 +122,11 @@ async function checkPermissions({ store, prefix, options }: Run): Promise<void> 
   }
 }
 
-async function compare({ context, options, store, prefix }: Run, progress: Progress): Promise<Comparison> {
+async function compare({ context, options, store, prefix }: Run, progress: ProgressLine): Promise<Comparison> {
   const against = async (
     source: Comparison['source'],
     revision: number,
-    past: Keys,
+    past: OrderedKeys,
     again = `--revision ${revision}`,
   ): Promise<Comparison> => {
     progress.begin({ label: 'comparing', unit: 'keys' });
@@ -134,7 +134,7 @@ async function compare({ context, options, store, prefix }: Run, progress: Progr
     const present = store.kv.scan({ prefix, revision: presentRevision });
     const scope = { prefix, isOnlyMissing: options.onlyMissing === true };
     return {
-      plan: await Plan.of(past, present, scope, () => progress.add(1)),
+      plan: await UndoPlan.of(past, present, scope, () => progress.add(1)),
       source,
       revision,
       again,
@@ -190,8 +190,8 @@ async function show(
 }
 
 /** A deletion must not hide behind a thousand keys that come back. */
-function* firstOfEachKind(plan: Plan): Generator<Difference> {
-  const seen: Partial<Record<Kind, number>> = {};
+function* firstOfEachKind(plan: UndoPlan): Generator<UndoWrite> {
+  const seen: Partial<Record<UndoKind, number>> = {};
   for (const difference of plan) {
     const count = (seen[difference.kind] ?? 0) + 1;
     seen[difference.kind] = count;
@@ -199,7 +199,7 @@ function* firstOfEachKind(plan: Plan): Generator<Difference> {
   }
 }
 
-async function warnOfQueues({ context, store, prefix }: Run, plan: Plan): Promise<void> {
+async function warnOfQueues({ context, store, prefix }: Run, plan: UndoPlan): Promise<void> {
   // The list of queues only informs, so a user who may not read it gets no warning.
   const names = await store.queues({ prefix: prefix.toString() }).catch(() => []);
   if (names.length === 0) return;
@@ -214,7 +214,7 @@ async function warnOfQueues({ context, store, prefix }: Run, plan: Plan): Promis
   }
 }
 
-async function confirm(io: CliIo, plan: Plan): Promise<void> {
+async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
   if (io.ask === undefined) throw new CliFailure(EXIT.usage, 'nothing was changed: without a terminal, add --yes');
   const reply = await io.ask(`Write ${plan.writes} keys? [y/N] `);
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
@@ -282,7 +282,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const { io } = context;
   const { plan, again, source, revision, presentRevision } = comparison;
   const unwritten = new Unwritten(plan);
-  const [conflicts, tooLarge]: [Difference[], Difference[]] = [[], []];
+  const [conflicts, tooLarge]: [UndoWrite[], UndoWrite[]] = [[], []];
   let [written, isStopped] = [0, false];
   const saveRest = (): void => {
     save(io, revision, 'were not put back', unwritten.drain());

@@ -1,7 +1,7 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { ttlMsUntil } from '@quorate/server/common';
-import { type Difference, isWrite, type Plan } from './plan.js';
+import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 const AT_ONCE_MAX = 8;
 const ATTEMPTS_MAX = 5;
@@ -10,14 +10,14 @@ export interface WritingListener {
   /** Whether to begin no further transaction. */
   isStopped(): boolean;
   /** Called for each transaction, with the number of keys that are as they were, and the keys that somebody has changed meanwhile. */
-  wrote(count: number, conflicts: readonly Difference[]): void;
+  wrote(count: number, conflicts: readonly UndoWrite[]): void;
   /** Called for a key whose value fits into a put, but not into a transaction with its comparison. */
-  tooLarge(difference: Difference): void;
+  tooLarge(difference: UndoWrite): void;
   /** Called after an error, when no transaction is in progress. Resolves to true if the writing is to go on. */
   mayRetry(error: unknown): Promise<boolean>;
 }
 
-type Batch = readonly Difference[];
+type Batch = readonly UndoWrite[];
 
 /** The writes of a plan that are not known to be done. */
 export class Unwritten {
@@ -27,7 +27,7 @@ export class Unwritten {
   readonly #returned: Batch[] = [];
   readonly #taken = new Set<Batch>();
 
-  constructor(plan: Plan) {
+  constructor(plan: UndoPlan) {
     this.atOnceMax = plan.isOrdered ? 1 : AT_ONCE_MAX;
     this.#batches = plan.batches();
   }
@@ -45,7 +45,7 @@ export class Unwritten {
   }
 
   /** Yields all writes, including those in progress, and leaves none. */
-  *drain(): Generator<Difference> {
+  *drain(): Generator<UndoWrite> {
     for (const batch of this.#taken) this.settle(batch, batch);
     for (let batch = this.take(); batch !== undefined; batch = this.take()) {
       this.settle(batch);
@@ -57,14 +57,14 @@ export class Unwritten {
 /** Settles when no transaction is in progress any more. */
 export async function write(store: ClientStore, unwritten: Unwritten, listener: WritingListener): Promise<void> {
   const errors: unknown[] = [];
-  const writeBatch = async (changes: readonly Difference[]): Promise<void> => {
+  const writeBatch = async (changes: readonly UndoWrite[]): Promise<void> => {
     const refused = await unmet(store, changes, (one) => op.txn([isUnchanged(one)], [operationOf(one)]));
     // An attempt whose response was lost may have written the key.
     const conflicts = await unmet(store, refused, (one) => op.txn([isDone(one)], []));
     unwritten.settle(changes);
     listener.wrote(changes.length - conflicts.length, conflicts);
   };
-  const failed = (changes: readonly Difference[], error: unknown): void => {
+  const failed = (changes: readonly UndoWrite[], error: unknown): void => {
     const half = changes.length >> 1;
     if (!exceedsLimit(error)) {
       unwritten.settle(changes, changes);
@@ -98,9 +98,9 @@ function exceedsLimit(error: unknown): boolean {
 /** Runs a conditional transaction for each difference, all in one revision. Returns the differences whose condition was false. */
 async function unmet(
   store: ClientStore,
-  differences: readonly Difference[],
-  transactionOf: (difference: Difference) => Operation,
-): Promise<readonly Difference[]> {
+  differences: readonly UndoWrite[],
+  transactionOf: (difference: UndoWrite) => Operation,
+): Promise<readonly UndoWrite[]> {
   if (differences.length === 0) return [];
   const transaction = store.txn().do(...differences.map(transactionOf));
   for (let attempt = 1; ; attempt += 1) {
@@ -116,15 +116,15 @@ async function unmet(
   }
 }
 
-function isUnchanged({ key, modRevision }: Difference): Condition {
+function isUnchanged({ key, modRevision }: UndoWrite): Condition {
   return when.modRevision(key, '=', modRevision);
 }
 
-function operationOf({ kind, key, value, dueMs }: Difference): Operation {
+function operationOf({ kind, key, value, dueMs }: UndoWrite): Operation {
   if (dueMs > 0) return op.put(key, value, { ttlMs: ttlMsUntil(dueMs) });
   return kind === 'delete' ? op.delete(key) : op.put(key, value);
 }
 
-function isDone({ kind, key, value }: Difference): Condition {
+function isDone({ kind, key, value }: UndoWrite): Condition {
   return kind === 'delete' ? when.absent(key) : when.value(key, '=', value);
 }

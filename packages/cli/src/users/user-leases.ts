@@ -4,7 +4,7 @@ import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';
 import { type CliIo, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 
 /** Number of leases that are revoked concurrently. */
 const REVOCATIONS_MAX = 64;
@@ -21,7 +21,7 @@ async function leasesByUser(client: Client): Promise<ReadonlyMap<string, readonl
   return byUser;
 }
 
-export async function showLeases(io: CliIo, name: string | undefined, options: ClientOptions): Promise<void> {
+export async function showLeases(io: CliIo, name: string | undefined, options: ClientFlags): Promise<void> {
   const byUser = await withClient(io, options, leasesByUser);
   if (name !== undefined) {
     const leases = (byUser.get(name) ?? []).map(String);
@@ -35,7 +35,7 @@ export async function showLeases(io: CliIo, name: string | undefined, options: C
   print(io, options, { users }, table([['USER', 'LEASES'], ...rows]));
 }
 
-export async function revokeLeases(io: CliIo, name: string, options: ClientOptions): Promise<void> {
+export async function revokeLeases(io: CliIo, name: string, options: ClientFlags): Promise<void> {
   let revoked = 0;
   await withClient(io, options, async (client) => {
     const ids = ((await leasesByUser(client)).get(name) ?? []).values();

@@ -1,8 +1,8 @@
 /** Defines the options and help text for `quorate user`, `role` and `auth`. The implementations are loaded on demand. */
 import { type Command, Option } from 'commander';
 import type { CliIo } from '../common/io.js';
-import { type ClientOptions, clientCommand, contextOf, examples } from '../connection/client-command.js';
-import type { KeyFlags, Keys } from './users.js';
+import { type ClientFlags, clientCommand, contextOf, examples } from '../connection/client-command.js';
+import type { KeyArguments, KeyFlags } from './users.js';
 
 export function addUsers(program: Command, io: CliIo): void {
   addAuth(program.command('auth').description('Switch authentication on and off.'), io);
@@ -12,16 +12,16 @@ export function addUsers(program: Command, io: CliIo): void {
 
 function addAuth(auth: Command, io: CliIo): void {
   const enable = clientCommand(auth, 'enable', 'Ask every caller for a user. The user root must exist.').action(
-    async (options: ClientOptions) => (await import('./users.js')).enable(io, options),
+    async (options: ClientFlags) => (await import('./users.js')).enable(io, options),
   );
   examples(enable, 'quorate user add root', 'quorate auth enable');
-  clientCommand(auth, 'disable', 'Let everybody in again.').action(async (options: ClientOptions) =>
+  clientCommand(auth, 'disable', 'Let everybody in again.').action(async (options: ClientFlags) =>
     (await import('./users.js')).disable(io, options),
   );
   clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All tokens end.').action(
-    async (options: ClientOptions) => (await import('../cluster/members.js')).rotateKey(contextOf(io, options)),
+    async (options: ClientFlags) => (await import('../cluster/members.js')).rotateKey(contextOf(io, options)),
   );
-  clientCommand(auth, 'status', 'Show whether authentication is enabled.').action(async (options: ClientOptions) =>
+  clientCommand(auth, 'status', 'Show whether authentication is enabled.').action(async (options: ClientFlags) =>
     (await import('./users.js')).status(io, options),
   );
 }
@@ -30,45 +30,45 @@ function addUser(user: Command, io: CliIo): void {
   const add = clientCommand(user, 'add', 'Add a user.')
     .argument('<name[:password]>', 'default: the password is read from standard input')
     .option('--no-password', 'for a user who is the name in a client certificate')
-    .action(async (name: string, options: ClientOptions & { readonly password: boolean }) =>
+    .action(async (name: string, options: ClientFlags & { readonly password: boolean }) =>
       (await import('./users.js')).addUser(io, name, options),
     );
   examples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
   clientCommand(user, 'passwd', 'Give a user another password. Its tokens end.')
     .argument('<name[:password]>', 'default: the password is read from standard input')
-    .action(async (name: string, options: ClientOptions) =>
+    .action(async (name: string, options: ClientFlags) =>
       (await import('./users.js')).changePassword(io, name, options),
     );
   clientCommand(user, 'delete', 'Delete a user.')
     .argument('<name>')
-    .action(async (name: string, options: ClientOptions) => (await import('./users.js')).deleteUser(io, name, options));
-  clientCommand(user, 'list', 'List the users.').action(async (options: ClientOptions) =>
+    .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteUser(io, name, options));
+  clientCommand(user, 'list', 'List the users.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listUsers(io, options),
   );
   clientCommand(user, 'get', 'Show the roles of a user.')
     .argument('<name>')
-    .action(async (name: string, options: ClientOptions) => (await import('./users.js')).showUser(io, name, options));
+    .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showUser(io, name, options));
   const grant = clientCommand(user, 'grant-role', 'Give a user a role.')
     .argument('<name>')
     .argument('<role>')
-    .action(async (name: string, role: string, options: ClientOptions) =>
+    .action(async (name: string, role: string, options: ClientFlags) =>
       (await import('./users.js')).grantRole(io, name, role, options),
     );
   examples(grant, 'quorate user grant-role anna writer');
   clientCommand(user, 'revoke-role', 'Take a role from a user.')
     .argument('<name>')
     .argument('<role>')
-    .action(async (name: string, role: string, options: ClientOptions) =>
+    .action(async (name: string, role: string, options: ClientFlags) =>
       (await import('./users.js')).revokeRole(io, name, role, options),
     );
   clientCommand(user, 'leases', 'Count the leases of each user, or list those of one user.')
     .argument('[name]', 'may be a deleted user')
-    .action(async (name: string | undefined, options: ClientOptions) =>
+    .action(async (name: string | undefined, options: ClientFlags) =>
       (await import('./user-leases.js')).showLeases(io, name, options),
     );
   const revoke = clientCommand(user, 'revoke-leases', 'Revoke all leases of a user, which deletes their keys.')
     .argument('<name>', 'may be a deleted user')
-    .action(async (name: string, options: ClientOptions) =>
+    .action(async (name: string, options: ClientFlags) =>
       (await import('./user-leases.js')).revokeLeases(io, name, options),
     );
   examples(revoke, 'quorate user leases', 'quorate user revoke-leases guest');
@@ -85,23 +85,27 @@ function withKeys(command: Command, key: string, description: string): Command {
 /**
  * Builds the key range as its own object, separate from the command's options. In those options, `key` already means the TLS private key.
  */
-function keysOf(key: string | undefined, end: string | undefined, { prefix = false, fromKey = false }: KeyFlags): Keys {
+function keysOf(
+  key: string | undefined,
+  end: string | undefined,
+  { prefix = false, fromKey = false }: KeyFlags,
+): KeyArguments {
   return { key, end, prefix, fromKey };
 }
 
 function addRole(role: Command, io: CliIo): void {
   clientCommand(role, 'add', 'Add a role.')
     .argument('<role>')
-    .action(async (name: string, options: ClientOptions) => (await import('./users.js')).addRole(io, name, options));
+    .action(async (name: string, options: ClientFlags) => (await import('./users.js')).addRole(io, name, options));
   clientCommand(role, 'delete', 'Delete a role, and take it from all users.')
     .argument('<role>')
-    .action(async (name: string, options: ClientOptions) => (await import('./users.js')).deleteRole(io, name, options));
-  clientCommand(role, 'list', 'List the roles.').action(async (options: ClientOptions) =>
+    .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteRole(io, name, options));
+  clientCommand(role, 'list', 'List the roles.').action(async (options: ClientFlags) =>
     (await import('./users.js')).listRoles(io, options),
   );
   clientCommand(role, 'get', 'Show the permissions of a role.')
     .argument('<role>')
-    .action(async (name: string, options: ClientOptions) => (await import('./users.js')).showRole(io, name, options));
+    .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showRole(io, name, options));
   const grant = withKeys(
     clientCommand(role, 'grant-permission', 'Give a role a permission on keys, or on the cluster.')
       .argument('<role>')
@@ -114,7 +118,7 @@ function addRole(role: Command, io: CliIo): void {
       access: string,
       key: string | undefined,
       end: string | undefined,
-      options: ClientOptions & KeyFlags,
+      options: ClientFlags & KeyFlags,
     ) => (await import('./users.js')).grantPermission(io, name, access, keysOf(key, end, options), options),
   );
   examples(
@@ -131,7 +135,7 @@ function addRole(role: Command, io: CliIo): void {
       ),
     '<key>',
     'with --cluster: backup or monitor',
-  ).action(async (name: string, key: string, end: string | undefined, options: ClientOptions & KeyFlags) =>
+  ).action(async (name: string, key: string, end: string | undefined, options: ClientFlags & KeyFlags) =>
     (await import('./users.js')).revokePermission(io, name, keysOf(key, end, options), options),
   );
 }

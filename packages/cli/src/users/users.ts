@@ -11,7 +11,7 @@ import {
 import { secretOfInput } from '../common/input.js';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { withClient } from '../connection/client.js';
-import type { ClientOptions } from '../connection/client-command.js';
+import type { ClientFlags } from '../connection/client-command.js';
 import { splitUser } from '../connection/credentials.js';
 
 export interface KeyFlags {
@@ -19,7 +19,7 @@ export interface KeyFlags {
   readonly fromKey?: boolean;
 }
 
-export interface Keys extends KeyFlags {
+export interface KeyArguments extends KeyFlags {
   readonly key: string | undefined;
   readonly end: string | undefined;
 }
@@ -27,7 +27,7 @@ export interface Keys extends KeyFlags {
 const ACCESSES: readonly Access[] = ['read', 'write', 'readwrite'];
 
 /** Enables authentication. Like etcdctl, grants the `root` role to the `root` user if the user lacks that role. */
-export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
+export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
   await withClient(io, options, async ({ auth }) => {
     try {
       await auth.enable();
@@ -49,12 +49,12 @@ export async function enable(io: CliIo, options: ClientOptions): Promise<void> {
   print(io, options, { enabled: true }, text);
 }
 
-export async function disable(io: CliIo, options: ClientOptions): Promise<void> {
+export async function disable(io: CliIo, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.disable());
   print(io, options, { enabled: false }, 'authentication is disabled\n');
 }
 
-export async function status(io: CliIo, options: ClientOptions): Promise<void> {
+export async function status(io: CliIo, options: ClientFlags): Promise<void> {
   const found = await withClient(io, options, ({ auth }) => auth.status());
   print(io, options, found, `authentication is ${found.enabled ? 'enabled' : 'disabled'}\n`);
 }
@@ -62,7 +62,7 @@ export async function status(io: CliIo, options: ClientOptions): Promise<void> {
 export async function addUser(
   io: CliIo,
   given: string,
-  options: ClientOptions & { readonly password: boolean },
+  options: ClientFlags & { readonly password: boolean },
 ): Promise<void> {
   // A name without a password is not split, as in etcdctl: names in certificates have colons, such as system:node:a.
   const user = options.password ? splitUser(given).user : given;
@@ -71,7 +71,7 @@ export async function addUser(
   print(io, options, { user }, `added ${printable(user)}\n`);
 }
 
-export async function changePassword(io: CliIo, given: string, options: ClientOptions): Promise<void> {
+export async function changePassword(io: CliIo, given: string, options: ClientFlags): Promise<void> {
   const { user } = splitUser(given);
   const password = await passwordOf(io, given);
   await withClient(io, options, ({ auth }) => auth.changePassword(user, password));
@@ -92,47 +92,47 @@ async function passwordOf(io: CliIo, given: string): Promise<string> {
   return await secretOfInput(input);
 }
 
-export async function deleteUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
+export async function deleteUser(io: CliIo, user: string, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.deleteUser(user));
   print(io, options, { user }, `deleted ${printable(user)}\n`);
 }
 
-export async function listUsers(io: CliIo, options: ClientOptions): Promise<void> {
+export async function listUsers(io: CliIo, options: ClientFlags): Promise<void> {
   const users = await withClient(io, options, ({ auth }) => auth.users());
   print(io, options, { users }, users.map((user) => `${printable(user)}\n`).join(''));
 }
 
-export async function showUser(io: CliIo, user: string, options: ClientOptions): Promise<void> {
+export async function showUser(io: CliIo, user: string, options: ClientFlags): Promise<void> {
   const roles = await withClient(io, options, ({ auth }) => auth.rolesOf(user));
   print(io, options, { user, roles }, roles.map((role) => `${printable(role)}\n`).join(''));
 }
 
-export async function grantRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
+export async function grantRole(io: CliIo, user: string, role: string, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.grantRole(user, role));
   print(io, options, { user, role }, `${printable(user)} has the role ${printable(role)}\n`);
 }
 
-export async function revokeRole(io: CliIo, user: string, role: string, options: ClientOptions): Promise<void> {
+export async function revokeRole(io: CliIo, user: string, role: string, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.revokeRole(user, role));
   print(io, options, { user, role }, `${printable(user)} no longer has the role ${printable(role)}\n`);
 }
 
-export async function addRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+export async function addRole(io: CliIo, role: string, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.addRole(role));
   print(io, options, { role }, `added ${printable(role)}\n`);
 }
 
-export async function deleteRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+export async function deleteRole(io: CliIo, role: string, options: ClientFlags): Promise<void> {
   await withClient(io, options, ({ auth }) => auth.deleteRole(role));
   print(io, options, { role }, `deleted ${printable(role)}\n`);
 }
 
-export async function listRoles(io: CliIo, options: ClientOptions): Promise<void> {
+export async function listRoles(io: CliIo, options: ClientFlags): Promise<void> {
   const roles = await withClient(io, options, ({ auth }) => auth.roles());
   print(io, options, { roles }, roles.map((role) => `${printable(role)}\n`).join(''));
 }
 
-export async function showRole(io: CliIo, role: string, options: ClientOptions): Promise<void> {
+export async function showRole(io: CliIo, role: string, options: ClientFlags): Promise<void> {
   const permissions = await withClient(io, options, ({ auth }) => auth.permissionsOf(role));
   const rows = permissions.map(({ access, key, rangeEnd }) => ({
     access,
@@ -158,14 +158,14 @@ function keysText({ key, rangeEnd }: Permission): string {
   return isPrefix ? `prefix ${key.toString()}` : `from ${key.toString()} to ${rangeEnd.toString()}`;
 }
 
-function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }: Keys): KeySelection {
+function clusterSelection(name: ClusterPermission, { key, end, prefix, fromKey }: KeyArguments): KeySelection {
   if (key !== undefined || end !== undefined || prefix === true || fromKey === true) {
     throw new CliFailure(EXIT.usage, `${name} is a permission on the cluster, and takes no keys`);
   }
   return { from: clusterPermissionKey(name), to: clusterPermissionKey(name) };
 }
 
-function selectionOf({ key, end, prefix, fromKey }: Keys): KeySelection {
+function selectionOf({ key, end, prefix, fromKey }: KeyArguments): KeySelection {
   if (key === undefined) throw new CliFailure(EXIT.usage, "missing required argument 'key'");
   if (end !== undefined && (prefix === true || fromKey === true)) {
     throw new CliFailure(EXIT.usage, 'give an end, --prefix or --from-key, only one of them');
@@ -179,8 +179,8 @@ export async function grantPermission(
   io: CliIo,
   role: string,
   access: string,
-  keys: Keys,
-  options: ClientOptions,
+  keys: KeyArguments,
+  options: ClientFlags,
 ): Promise<void> {
   const name = CLUSTER_PERMISSIONS.find((one) => one === access);
   const kind = name === undefined ? ACCESSES.find((one) => one === access) : 'read';
@@ -201,8 +201,8 @@ export async function grantPermission(
 export async function revokePermission(
   io: CliIo,
   role: string,
-  keys: Keys,
-  options: ClientOptions & { readonly cluster?: boolean },
+  keys: KeyArguments,
+  options: ClientFlags & { readonly cluster?: boolean },
 ): Promise<void> {
   const name = options.cluster === true ? CLUSTER_PERMISSIONS.find((one) => one === keys.key) : undefined;
   if (options.cluster === true && name === undefined) {

@@ -2,12 +2,12 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { SnapshotSummary } from '@quorate/replica';
-import { planRestore, type RestorePlan } from '../../src/backup/restore-plan.js';
+import { planRestore, type RestoredClusterPlan } from '../../src/backup/restore-plan.js';
 
 const SAVED = { clusterId: 77, memberId: 5, index: 9, term: 2 } as SnapshotSummary;
 const TWO = 'a=http://10.0.0.1:2380,b=http://10.0.0.2:2380';
 
-function plan(name: string, bumpRevision: number, initialCluster = TWO): RestorePlan {
+function plan(name: string, bumpRevision: number, initialCluster = TWO): RestoredClusterPlan {
   const flags = {
     name,
     initialCluster,

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { directDoor, type Member, type OpenOptions, open } from '@quorate/replica';
-import { Health } from '@quorate/server/internal';
+import { HealthChecks } from '@quorate/server/internal';
 import { Metrics } from '@quorate/server/running';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
@@ -101,7 +101,7 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   const range = { key: 'key', rangeEnd: undefined, startRevision: 1, previous: false, noPut: false, noDelete: false };
   assert.throws(() => c.door.watch(range, { events: () => true, compacted: () => {} }), /differs from the majority/);
   // A restart would not help, and would take a vote away.
-  assert.equal((await new Health().livez({ member: c, stopping: false }, undefined, ''))?.status, 200);
+  assert.equal((await new HealthChecks().livez({ member: c, stopping: false }, undefined, ''))?.status, 200);
   const samples = (await new Metrics(() => a, { process: false }).render()).match(
     /^quorate_check(s_total|_last_equal|_diff).*/gm,
   );

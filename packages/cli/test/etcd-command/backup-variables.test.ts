@@ -3,9 +3,9 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { memberOptions } from '@quorate/server/config';
 import { readArguments } from '../../src/etcd-command/arguments.js';
-import { type Plan, planServer } from '../../src/etcd-command/plan.js';
+import { type EtcdCommandPlan, planServer } from '../../src/etcd-command/plan.js';
 
-function plan(env: Readonly<Record<string, string>>): Plan {
+function plan(env: Readonly<Record<string, string>>): EtcdCommandPlan {
   const read = readArguments([], env);
   assert.ok(read.kind === 'values');
   return planServer(read.values, () => false, env);

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { readArguments } from '../../src/etcd-command/arguments.js';
-import { type Plan, planServer } from '../../src/etcd-command/plan.js';
+import { type EtcdCommandPlan, planServer } from '../../src/etcd-command/plan.js';
 
 const HOUR_MS = 3_600_000;
 
-function plan(line: string, env: Readonly<Record<string, string>> = {}): Plan {
+function plan(line: string, env: Readonly<Record<string, string>> = {}): EtcdCommandPlan {
   const read = readArguments(line.split(' ').filter(Boolean), env);
   assert.ok(read.kind === 'values', JSON.stringify(read));
   return planServer(read.values, () => false, env);

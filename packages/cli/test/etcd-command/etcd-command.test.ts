@@ -6,7 +6,7 @@ import { TXN_OPERATIONS_MAX } from '@quorate/store';
 import { readArguments } from '../../src/etcd-command/arguments.js';
 import { runEtcdCommand } from '../../src/etcd-command/command.js';
 import { etcdFlags, variableOf } from '../../src/etcd-command/flags.js';
-import { type Plan, planServer } from '../../src/etcd-command/plan.js';
+import { type EtcdCommandPlan, planServer } from '../../src/etcd-command/plan.js';
 import { haveSameAddresses } from '../../src/etcd-command/same-addresses.js';
 
 type Env = Readonly<Record<string, string>>;
@@ -22,13 +22,13 @@ function wrong(line: string, env: Env = {}): string {
   return read.kind === 'wrong' ? read.errors.join('\n') : `not wrong: ${JSON.stringify(read)}`;
 }
 
-function plan(line: string, env: Env = {}, hasData = false): Plan {
+function plan(line: string, env: Env = {}, hasData = false): EtcdCommandPlan {
   const read = readArguments(line.split(' ').filter(Boolean), env);
   assert.ok(read.kind === 'values', JSON.stringify(read));
   return planServer(read.values, () => hasData, env);
 }
 
-function planned(line: string, env: Env = {}): Extract<Plan, { ok: true }> {
+function planned(line: string, env: Env = {}): Extract<EtcdCommandPlan, { ok: true }> {
   const made = plan(line, env);
   assert.ok(made.ok, JSON.stringify(made));
   return made;

@@ -4,7 +4,7 @@ import { after, describe, test } from 'node:test';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { CONDITION_TIMEOUT_MS, EtcdServers, QUORATE_ETCD, skipWithoutEtcd, waitUntil } from '@quorate/testkit';
-import { Migration, type MigrationOptions, type Progress } from '../../src/migrate/migration.js';
+import { Migration, type MigrationOptions, type MigrationProgress } from '../../src/migrate/migration.js';
 import { MARK_KEY } from '../../src/migrate/target.js';
 
 const skip = skipWithoutEtcd();
@@ -69,7 +69,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       const short = await source.leases.grant(2, { keepAlive: false });
       await source.kv.put('short', 'x', { lease: short.id });
       const cutOver = new AbortController();
-      const seen: Progress[] = [];
+      const seen: MigrationProgress[] = [];
       const migrating = migrate({
         untilSynced: false,
         cutOver: cutOver.signal,

@@ -8,11 +8,11 @@ import { Client, type KeyValue, op } from '@quorate/client';
 import type { Member, MemberDoor } from '@quorate/replica';
 import { NO_LEASE, type RangeOperation, type Store } from '@quorate/store';
 import { doorWith, runEtcd, until } from '@quorate/testkit/servers/server';
-import { Batch } from '../../src/migrate/batch.js';
-import { Difference, type SourceKey, type TargetKey } from '../../src/migrate/difference.js';
+import { CopyBatch } from '../../src/migrate/batch.js';
+import { type SourceKey, TargetDifference, type TargetKey } from '../../src/migrate/difference.js';
 import { Migration, type MigrationOptions } from '../../src/migrate/migration.js';
-import type { Replacement } from '../../src/migrate/replacement.js';
-import { Target } from '../../src/migrate/target.js';
+import type { TargetReplacement } from '../../src/migrate/replacement.js';
+import { MigrationTarget } from '../../src/migrate/target.js';
 
 /** Imitates a separate cluster of etcd 3.7 or later. Those versions omit lease ids when a range request asks only for keys. */
 function otherEtcd(door: MemberDoor): MemberDoor {
@@ -200,8 +200,8 @@ describe('a migration', () => {
     const { source, target, migrate } = await pair(t);
     await source.kv.put('b', 'of a trial');
     for (const key of ['a', 'b', 'c', 'd']) await target.kv.put(key, 'production');
-    const told: Replacement[] = [];
-    const onReplace = (replacement: Replacement): void => void told.push(replacement);
+    const told: TargetReplacement[] = [];
+    const onReplace = (replacement: TargetReplacement): void => void told.push(replacement);
     await assert.rejects(
       migrate({ replaceTarget: true, onReplace }),
       /would delete 3 of the target's 4 keys.* --replace-target=3 goes on/,
@@ -227,7 +227,7 @@ const difference = (
 ): readonly (readonly string[])[] => {
   const there = new Map<string, TargetKey>();
   for (const [name, createRevision, lease = 1n] of target) there.set(name, { createRevision, modRevision: 0, lease });
-  const found = new Difference(there, copiedRevision, false);
+  const found = new TargetDifference(there, copiedRevision, false);
   for (const key of keys) found.add(key);
   const { deleted, leased, others } = found.finish();
   return [[...deleted], leased.map(({ name }) => name), others.map(({ name }) => name)];
@@ -313,7 +313,7 @@ describe('the difference of two clusters', () => {
 });
 
 test('a value that the target refuses for its size fails the migration with its key', async (t) => {
-  const batch = new Batch(await Target.open((await pair(t)).target, 2n, async () => {}));
+  const batch = new CopyBatch(await MigrationTarget.open((await pair(t)).target, 2n, async () => {}));
   const key = Buffer.from('reports/yearly');
   for (const bytes of [1_800_000, 3_000_000]) {
     const change = { key, operation: op.put(key, Buffer.alloc(bytes)), bytes, revision: 2, isOrdered: false };

@@ -5,14 +5,14 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { HOST, Relay } from '../../src/playground/relay.js';
+import { HOST, TcpRelay } from '../../src/playground/relay.js';
 
 const atOnce = () => ({ due: undefined });
 
 test('a member that pauses gets all that was sent before the sender closed', async (t) => {
   const member = createServer();
   await once(member.listen(0, HOST), 'listening');
-  const relay = await Relay.open(
+  const relay = await TcpRelay.open(
     () => (member.address() as AddressInfo).port,
     () => ({ onward: atOnce, back: atOnce }),
   );

@@ -5,7 +5,7 @@ import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { LogTerms } from '../../src/playground/log-terms.js';
 import { Narrator } from '../../src/playground/narrator.js';
 import type { Sent } from '../../src/playground/network.js';
-import { type ClusterView, lossOf, summaryOf } from '../../src/playground/summary.js';
+import { lossOf, type PlaygroundView, summaryOf } from '../../src/playground/summary.js';
 
 const listed = (id: number, name = `node${id}`, voter = true): MemberInfo => ({ id, name, voter }) as MemberInfo;
 const THREE = [listed(1), listed(2), listed(3)];
@@ -99,7 +99,7 @@ test('changes of the member list are told', () => {
   ]);
 });
 
-const viewOf = (statuses: readonly (Partial<MemberStatus> | undefined)[], cut = ''): ClusterView => ({
+const viewOf = (statuses: readonly (Partial<MemberStatus> | undefined)[], cut = ''): PlaygroundView => ({
   members: statuses.map((fields, at) => ({
     name: `node${at + 1}`,
     process: fields ? 'running' : 'wiped',

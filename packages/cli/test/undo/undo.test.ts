@@ -7,9 +7,9 @@ import { after, type TestContext, test } from 'node:test';
 import { type ClientStore, connect, op, StoreError } from '@quorate/client';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { type EtcdOptions, runEtcd } from '@quorate/testkit/servers/server';
+import { runEtcd, type TestEtcdOptions } from '@quorate/testkit/servers/server';
 import type { CliIo } from '../../src/common/io.js';
-import { Plan } from '../../src/undo/plan.js';
+import { UndoPlan } from '../../src/undo/plan.js';
 import { Unwritten, write } from '../../src/undo/writing.js';
 
 // An undo saves what it has not written in the current directory.
@@ -25,7 +25,7 @@ function savedIn(err: string): string[] {
   return [...err.matchAll(/ are in (.+?\.jsonl)/g)].map(([, file]) => file as string);
 }
 
-async function started(t: TestContext, options: EtcdOptions = {}) {
+async function started(t: TestContext, options: TestEtcdOptions = {}) {
   const running = await runEtcd(t, options);
   const store = await connect({ endpoints: [running.address] });
   t.after(() => store.close());
@@ -323,7 +323,7 @@ test('an interrupted undo finishes its transactions, and a lost response is no c
   const revision = await fill(store, many(1000));
   await store.kv.deleteRange({ prefix: 'a/' });
   const prefix = Buffer.from('a/');
-  const plan = await Plan.of(
+  const plan = await UndoPlan.of(
     store.kv.scan({ prefix, revision }),
     store.kv.scan({ prefix }),
     { prefix, isOnlyMissing: false },

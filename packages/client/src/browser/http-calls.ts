@@ -11,7 +11,7 @@ import {
   parseJson,
   SERVICES,
 } from '@quorate/proto';
-import type { Status } from '@quorate/proto/refusal-texts';
+import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
@@ -178,7 +178,7 @@ export class HttpCalls {
     const response = await overNetwork(sent, isQuestion, endpoint);
     if (response.ok) return response;
     const answer = answerOf(await overNetwork(response.text(), isQuestion, endpoint));
-    const failure: Status = failureOf(answer) ??
+    const failure: ErrorStatus = failureOf(answer) ??
       oversizeOf(response.status) ?? { grpcCode: GRPC_CODES.UNAVAILABLE, message: `HTTP ${response.status}` };
     const expectsVoter = this.#hasMetVoter || this.#options.endpoints.length > 1;
     const refusal = response.headers.get(REFUSAL_TRAILER) ?? failure.refusal;
@@ -214,7 +214,7 @@ function read<Response>(codec: Codec<Response>, line: string, endpoint: string):
 }
 
 /** Extracts the error from a gateway response, if any. Streaming responses wrap the error in an `error` field. */
-function failureOf(answer: Answer): Status | undefined {
+function failureOf(answer: Answer): ErrorStatus | undefined {
   const failure: Answer = typeof answer.error === 'object' && answer.error !== null ? answer.error : answer;
   const { code: grpcCode = failure.grpc_code, message, refusal } = failure;
   return typeof grpcCode === 'number' && typeof message === 'string' ? { grpcCode, message, refusal } : undefined;

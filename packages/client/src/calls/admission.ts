@@ -14,7 +14,7 @@ interface Waiter {
   next: Waiter | undefined;
 }
 
-export class Admission {
+export class CallAdmission {
   readonly #placesMax: number;
   #calls = 0;
   #streams = 0;

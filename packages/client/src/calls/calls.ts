@@ -26,10 +26,10 @@ import { Backoff } from '../transport/backoff.js';
 import type { Connection, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf, withTicket } from '../transport/framing.js';
-import { type Request as CallRequest, type GrpcCall, leave, type OnSilence } from '../transport/grpc-call.js';
+import { type GrpcCall, type GrpcRequest, leave, type OnSilence } from '../transport/grpc-call.js';
 import { metadataOf } from '../transport/request-headers.js';
 import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
-import { Admission } from './admission.js';
+import { CallAdmission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead, needsVoter } from './reads.js';
@@ -70,12 +70,12 @@ export class Calls {
   #isClosed = false;
   #learning: Promise<void> | undefined;
   /** The request for a token needs no place. */
-  readonly #admission: Admission;
+  readonly #admission: CallAdmission;
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
-    this.#admission = new Admission(settings.callsMax);
+    this.#admission = new CallAdmission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     this.#tokens = new Tokens(
       auth === undefined
@@ -269,7 +269,7 @@ export class Calls {
   async #notBehind(
     sent: Promise<RangeResponse>,
     connection: Connection,
-    head: CallRequest,
+    head: GrpcRequest,
     request: MessageInit<RangeRequest>,
   ): Promise<RangeResponse> {
     const { mark } = this.highWater;
@@ -387,7 +387,7 @@ export class Calls {
   #openStream<Request, Response>(
     connection: Connection,
     method: Method<Request, Response>,
-    head: CallRequest,
+    head: GrpcRequest,
     call: PendingCall,
     expectsVoter: boolean,
   ): ClientStream<Request, Response> {

@@ -5,7 +5,7 @@ import { type CallFailure, ClientError, invalidRequest } from '../common/errors.
 import { canceledBy } from '../transport/cancellation.js';
 import type { Connection } from '../transport/connection.js';
 import { frameOf } from '../transport/framing.js';
-import type { Request as CallRequest, GrpcCall } from '../transport/grpc-call.js';
+import type { GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
 import { tracedError } from './traced-error.js';
 
 /** Limits on a stream's unread messages, by count and by bytes. The stream pauses when either limit is reached. */
@@ -42,7 +42,7 @@ export class ClientStream<Request, Response> implements AsyncIterableIterator<Re
   #failure: CallFailure | undefined;
 
   /** Created by Client.stream. */
-  constructor(connection: Connection, request: CallRequest, owner: StreamOwner<Request, Response>) {
+  constructor(connection: Connection, request: GrpcRequest, owner: StreamOwner<Request, Response>) {
     this.endpoint = connection.origin;
     this.#owner = owner;
     this.#call = connection.start(request, {

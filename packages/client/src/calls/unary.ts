@@ -3,7 +3,7 @@ import { messageOf } from '@quorate/api/common/errors';
 import { type Codec, GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import type { Connection } from '../transport/connection.js';
-import type { CallOwner, GrpcCall, Request } from '../transport/grpc-call.js';
+import type { CallOwner, GrpcCall, GrpcRequest } from '../transport/grpc-call.js';
 
 /** The failure of one attempt to send a call. */
 export class AttemptFailure extends Error {
@@ -19,7 +19,7 @@ export class AttemptFailure extends Error {
 /** Sends `frame` on an open connection, and resolves with the decoded response. Rejects with an AttemptFailure. */
 export function exchange<Response>(
   connection: Connection,
-  request: Request,
+  request: GrpcRequest,
   frame: Uint8Array,
   codec: Codec<Response>,
 ): Promise<Response> {
@@ -42,7 +42,7 @@ class Exchange<Response> implements CallOwner {
 
   constructor(
     connection: Connection,
-    request: Request,
+    request: GrpcRequest,
     codec: Codec<Response>,
     resolve: (response: Response) => void,
     reject: (failure: AttemptFailure) => void,

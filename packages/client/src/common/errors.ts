@@ -3,7 +3,7 @@
 import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/api';
 import { type CallFailure, outcomeOf } from '@quorate/api/common/call-failures';
 import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
-import { refusalOf, type Status } from '@quorate/proto/refusal-texts';
+import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS, type RefusalCode } from '@quorate/proto/refusals';
 
 export type { Outcome } from '@quorate/api';
@@ -114,7 +114,7 @@ export function isPassing(error: ClientError): boolean {
 }
 
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
-export function oversizeOf(httpStatus: number): Status | undefined {
+export function oversizeOf(httpStatus: number): ErrorStatus | undefined {
   if (httpStatus !== 413 && httpStatus !== 431) return undefined;
   const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy before it, allows`;
   return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message, refusal: 'RequestTooLarge' };

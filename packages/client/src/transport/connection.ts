@@ -23,7 +23,7 @@ import {
 import type { Settings } from '../arguments/client-options.js';
 import type { Security } from '../arguments/tls-options.js';
 import { certificateRefusal, dial, explained, HTTPS_ADVICE } from './dial.js';
-import { type CallOwner, type Carrier, GrpcCall, type Request, STREAM_WINDOW_BYTES } from './grpc-call.js';
+import { type CallOwner, type Carrier, GrpcCall, type GrpcRequest, STREAM_WINDOW_BYTES } from './grpc-call.js';
 import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
 import { afterListening, afterPolling, realTimers } from './patience.js';
 import { CONNECTION_WINDOW_BYTES, Receiver, type ReceiverOwner } from './receiver.js';
@@ -201,7 +201,7 @@ export class Connection implements Carrier {
   }
 
   /** Starts a call. The connection must be open. */
-  start(request: Request, owner: CallOwner): GrpcCall {
+  start(request: GrpcRequest, owner: CallOwner): GrpcCall {
     const call = new GrpcCall(this, request, owner, this.#owner.settings.messageBytesMax);
     this.#sender.queued.add(call);
     this.#output.schedule();

@@ -13,7 +13,7 @@ import { GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import { FrameError, MessageReader, type MessageSink } from './framing.js';
 import type { RequestHead } from './request-headers.js';
-import { type ResponseHead, type Status, statusOfHttp } from './response-headers.js';
+import { type CallStatus, type ResponseHead, statusOfHttp } from './response-headers.js';
 
 /** Flow-control window of each response. It bounds the bytes that a paused call holds. */
 export const STREAM_WINDOW_BYTES: number = 1024 * 1024;
@@ -36,7 +36,7 @@ export interface CallLimits {
   check(nowMs: number): void;
 }
 
-export interface Request extends RequestHead {
+export interface GrpcRequest extends RequestHead {
   readonly limits: CallLimits;
   /** Whether the call may keep its stream for ever, as a watch does. */
   readonly isLasting?: boolean;
@@ -71,7 +71,7 @@ export interface Carrier {
 }
 
 export class GrpcCall implements Interruptible, MessageSink {
-  readonly request: Request;
+  readonly request: GrpcRequest;
   /** The stream's id, or 0 until the headers have been written. */
   id = 0;
   /** The stream's send window minus the server's initial window size, in bytes. */
@@ -100,7 +100,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   /** Data that arrived while the call was paused. */
   #held: Inbox | undefined;
 
-  constructor(carrier: Carrier, request: Request, owner: CallOwner, messageBytesMax: number) {
+  constructor(carrier: Carrier, request: GrpcRequest, owner: CallOwner, messageBytesMax: number) {
     this.#carrier = carrier;
     this.request = request;
     this.#owner = owner;
@@ -224,7 +224,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 
   /** Ends the call with the server's status, after all messages that came before the status. */
-  #conclude(status: Status): void {
+  #conclude(status: CallStatus): void {
     while (this.#held !== undefined) this.#readHeld(this.#held);
     if (status.grpcCode !== GRPC_CODES.OK) this.#finish({ ...status, stage: 'answered' });
     else if (this.#messages.isEmpty) this.#finish(undefined);
@@ -242,4 +242,4 @@ export class GrpcCall implements Interruptible, MessageSink {
   }
 }
 
-const NO_STATUS: Status = { grpcCode: GRPC_CODES.UNKNOWN, message: 'the response has trailers without a status' };
+const NO_STATUS: CallStatus = { grpcCode: GRPC_CODES.UNKNOWN, message: 'the response has trailers without a status' };

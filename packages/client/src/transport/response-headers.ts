@@ -8,7 +8,7 @@ import { type CallFailure, oversizeOf } from '../common/errors.js';
 /** Limit on a response's header block, both encoded and decoded. */
 export const HEADER_BYTES_MAX: number = 1024 * 1024;
 
-export type Status = Pick<CallFailure, 'grpcCode' | 'message' | 'refusal' | 'isFinal'>;
+export type CallStatus = Pick<CallFailure, 'grpcCode' | 'message' | 'refusal' | 'isFinal'>;
 
 /** The content of a header block. */
 export interface ResponseHead {
@@ -16,7 +16,7 @@ export interface ResponseHead {
   readonly httpStatus: number;
   /** Whether the content type is gRPC's. */
   readonly isGrpc: boolean;
-  readonly status: Status | undefined;
+  readonly status: CallStatus | undefined;
 }
 
 /** Maps HTTP statuses to gRPC status codes, as specified in gRPC's http-grpc-status-mapping.md. */
@@ -38,7 +38,7 @@ const TOO_LARGE: ResponseHead = {
 };
 
 /** Returns the status of a response that is not gRPC, such as a proxy's error page. */
-export function statusOfHttp(httpStatus: number): Status {
+export function statusOfHttp(httpStatus: number): CallStatus {
   const grpcCode = CODES_BY_HTTP_STATUS.get(httpStatus) ?? GRPC_CODES.UNKNOWN;
   return oversizeOf(httpStatus) ?? { grpcCode, message: `HTTP status ${httpStatus} instead of a gRPC response` };
 }

@@ -5,7 +5,7 @@ export interface Claimant {
   evict(reason: string): void;
 }
 
-export interface Claim {
+export interface CallClaim {
   /** Sets the bytes of input that are kept. Returns false after evicting the claimant. */
   keep(bytes: number): boolean;
   /** `waiting`: for the rest of a message. `standing`: for as long as the client likes. `working`: for the server. */
@@ -32,7 +32,7 @@ export interface Accountant {
   /** Returns the trailers of a call that ends for lack of room. `isUnread` says that no handler has seen a request of that call. */
   trailersOf?(isUnread: boolean): readonly (readonly [name: string, value: string])[];
   /** Returns the reason instead if there is no room. */
-  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): Claim | string;
+  claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): CallClaim | string;
   /** Returns an empty claim for a buffer of the connection itself. */
-  claimBuffer(claimant: Claimant): Claim;
+  claimBuffer(claimant: Claimant): CallClaim;
 }

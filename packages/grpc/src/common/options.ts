@@ -78,12 +78,12 @@ export interface GrpcServerOptions {
   readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;
 }
 
-export type Limits = Required<Omit<GrpcServerOptions, 'onHandlerError' | 'accountantOf'>>;
+export type ServerLimits = Required<Omit<GrpcServerOptions, 'onHandlerError' | 'accountantOf'>>;
 
 const KIB = 1024;
 const MIB = 1024 * KIB;
 
-const DEFAULTS: Limits = {
+const DEFAULTS: ServerLimits = {
   messageBytesMax: 2 * MIB,
   connectionsMax: 10_000,
   callsPerConnectionMax: 65_536,
@@ -110,7 +110,7 @@ const DEFAULTS: Limits = {
 };
 
 /** Adds the defaults. Throws a RangeError for invalid or contradictory limits. */
-export function resolveLimits(options: GrpcServerOptions): Limits {
+export function resolveLimits(options: GrpcServerOptions): ServerLimits {
   const limits: Record<string, number> = { ...DEFAULTS };
   for (const name of Object.keys(DEFAULTS)) {
     const value = (options as Readonly<Record<string, unknown>>)[name] ?? limits[name];
@@ -119,7 +119,7 @@ export function resolveLimits(options: GrpcServerOptions): Limits {
     }
     limits[name] = value;
   }
-  const resolved = limits as unknown as Limits;
+  const resolved = limits as unknown as ServerLimits;
   check(resolved.callWindowBytes <= 0x7fffffff && resolved.connectionWindowBytes <= 0x7fffffff, 'windows have 31 bits');
   check(resolved.connectionWindowBytes >= 65_535, 'connectionWindowBytes cannot be below 65,535 (RFC 9113 6.9.2)');
   check(resolved.heldBytesMax >= 2 * resolved.messageBytesMax, 'heldBytesMax must allow one message while it grows');

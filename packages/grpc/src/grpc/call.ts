@@ -5,8 +5,8 @@
  * reassembled in an Inbox. The Sender class implements sending, and manages the fields in the "Sending" section below.
  */
 import { gunzipSync } from 'node:zlib';
-import type { Accountant, Claim } from '../common/claims.js';
-import type { Limits } from '../common/options.js';
+import type { Accountant, CallClaim } from '../common/claims.js';
+import type { ServerLimits } from '../common/options.js';
 import { readU32, STREAM_ID_MAX } from '../common/protocol.js';
 import { GrpcStatus } from '../common/status.js';
 import { COSTLY_BYTES, turns } from '../common/turns.js';
@@ -42,7 +42,7 @@ export interface CallSender {
 }
 
 export interface CallOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   readonly peer: string;
   readonly certificateName: string | undefined;
   readonly sender: CallSender;
@@ -122,7 +122,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
   private hasSeenEnd = false;
 
   // Lifecycle.
-  claim: Claim | undefined = undefined;
+  claim: CallClaim | undefined = undefined;
   isCancelled = false;
   /** Whether the connection has removed the call. */
   isGone = false;

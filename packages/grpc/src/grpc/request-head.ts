@@ -9,7 +9,7 @@ import type { MethodEntry, MethodTable } from './method-table.js';
 import { parseTimeoutMs } from './timeout.js';
 
 /** The error response for a call that is rejected before reaching a handler. */
-export interface Refusal {
+export interface EarlyRefusal {
   readonly httpStatus: number;
   readonly code: GrpcStatus;
   readonly message: string;
@@ -29,7 +29,7 @@ interface RequestHeadInit {
   /** Value of `content-length`, or -1 if the header is absent. */
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
-  readonly refusal: Refusal | undefined;
+  readonly refusal: EarlyRefusal | undefined;
 }
 
 export class RequestHead implements RequestHeadInit {
@@ -41,7 +41,7 @@ export class RequestHead implements RequestHeadInit {
   readonly isHttp: boolean;
   readonly contentLength: number;
   readonly method: MethodEntry | undefined;
-  readonly refusal: Refusal | undefined;
+  readonly refusal: EarlyRefusal | undefined;
   readonly fields: readonly string[];
   #lazyMetadata: Metadata | undefined;
 
@@ -256,7 +256,7 @@ function isValue(value: string): boolean {
 }
 
 /** Rejects non-gRPC requests with the same messages and status codes as grpc-go. */
-function refuseProtocol(request: RequestFields, isTimeoutMalformed: boolean): Refusal | undefined {
+function refuseProtocol(request: RequestFields, isTimeoutMalformed: boolean): EarlyRefusal | undefined {
   if (request.method !== 'POST') {
     const message = `Received a HEADERS frame with :method "${request.method}" which should be POST`;
     return { httpStatus: 405, code: GrpcStatus.internal, message };
@@ -272,7 +272,7 @@ function refuseProtocol(request: RequestFields, isTimeoutMalformed: boolean): Re
   return undefined;
 }
 
-function refuseMethod(path: string, methods: MethodTable): Refusal {
+function refuseMethod(path: string, methods: MethodTable): EarlyRefusal {
   const slash = path.lastIndexOf('/');
   const service = path.slice(1, slash);
   let message = `unknown method ${path.slice(slash + 1)} for service ${service}`;
@@ -281,7 +281,7 @@ function refuseMethod(path: string, methods: MethodTable): Refusal {
   return { httpStatus: 200, code: GrpcStatus.unimplemented, message };
 }
 
-function refuseEncoding(request: RequestFields, encoded: MethodEntry | undefined): Refusal | undefined {
+function refuseEncoding(request: RequestFields, encoded: MethodEntry | undefined): EarlyRefusal | undefined {
   if (encoded !== undefined) return undefined;
   if (request.encoding === undefined || request.encoding === 'identity' || request.encoding === 'gzip')
     return undefined;

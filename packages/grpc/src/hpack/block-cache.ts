@@ -10,14 +10,14 @@ const BYTES_MAX = 6 * 1024;
 /** Bytes of an entry besides its block and its value. */
 const ENTRY_BYTES = 256;
 
-interface Entry<T> {
+interface DecodedBlock<T> {
   readonly block: Uint8Array;
   readonly value: T;
   readonly bytes: number;
 }
 
 export class BlockCache<T> {
-  #entries: Entry<T>[] = [];
+  #entries: DecodedBlock<T>[] = [];
   #bytes = 0;
   #generation = 0;
 
@@ -42,7 +42,7 @@ export class BlockCache<T> {
     const entries = this.#entries;
     this.#bytes += bytes;
     while (entries.length === ENTRIES_MAX || this.#bytes > BYTES_MAX)
-      this.#bytes -= (entries.shift() as Entry<T>).bytes;
+      this.#bytes -= (entries.shift() as DecodedBlock<T>).bytes;
     entries.push({ block: Uint8Array.prototype.slice.call(block, start, end), value, bytes });
   }
 

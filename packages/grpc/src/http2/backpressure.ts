@@ -14,7 +14,7 @@
  *
  * Handlers are called at the end of an event-loop turn, never from within another call's send().
  */
-import type { Limits } from '../common/options.js';
+import type { ServerLimits } from '../common/options.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { QueuedMemory } from './queued-memory.js';
 
@@ -38,7 +38,7 @@ export class Backpressure {
   readonly queued: Set<ServerCall> = new Set();
   /** Total bytes queued on calls that are not blocked by their stream's flow-control window. */
   readyBytes = 0;
-  readonly #limits: Limits;
+  readonly #limits: ServerLimits;
   readonly #memory: QueuedMemory;
   readonly #wake: () => void;
   #bytesQueued = 0;
@@ -53,7 +53,7 @@ export class Backpressure {
   readonly #shortened = new Set<ServerCall>();
 
   /** `wake` must lead to a later call of serve(). */
-  constructor(limits: Limits, memory: QueuedMemory, wake: () => void) {
+  constructor(limits: ServerLimits, memory: QueuedMemory, wake: () => void) {
     this.#wake = wake;
     this.#limits = limits;
     this.#memory = memory;

@@ -6,7 +6,7 @@
  * budget that a well-behaved client never exhausts.
  */
 
-export class Budget {
+export class TokenBucket {
   readonly #burst: number;
   readonly #perMs: number;
   #left: number;

@@ -1,11 +1,11 @@
 /** Charges the buffers that belong to a connection and to none of its calls. */
-import type { Accountant, Claim, Claimant } from '../common/claims.js';
+import type { Accountant, CallClaim, Claimant } from '../common/claims.js';
 
 export class BufferClaims {
   readonly #accountant: Accountant;
   readonly #connection: Claimant;
-  #block: Claim | undefined;
-  #output: Claim | undefined;
+  #block: CallClaim | undefined;
+  #output: CallClaim | undefined;
 
   constructor(accountant: Accountant, connection: Claimant) {
     this.#accountant = accountant;

@@ -2,15 +2,15 @@
 
 const REMEMBERED = 128;
 
-export const Ending = { unknown: 0, complete: 1, resetByPeer: 2, resetByUs: 3 } as const;
-export type Ending = (typeof Ending)[keyof typeof Ending];
+export const StreamEnding = { unknown: 0, complete: 1, resetByPeer: 2, resetByUs: 3 } as const;
+export type StreamEnding = (typeof StreamEnding)[keyof typeof StreamEnding];
 
 export class ClosedStreams {
   #ids: Uint32Array | undefined;
   #endings: Uint8Array | undefined;
   #next = 0;
 
-  add(id: number, ending: Ending): void {
+  add(id: number, ending: StreamEnding): void {
     this.#ids ??= new Uint32Array(REMEMBERED);
     this.#endings ??= new Uint8Array(REMEMBERED);
     this.#ids[this.#next] = id;
@@ -19,12 +19,12 @@ export class ClosedStreams {
   }
 
   /** Returns how the stream ended, or `unknown` if it was not closed recently. */
-  ending(id: number): Ending {
-    if (this.#ids === undefined || this.#endings === undefined) return Ending.unknown;
+  ending(id: number): StreamEnding {
+    if (this.#ids === undefined || this.#endings === undefined) return StreamEnding.unknown;
     for (let back = 1; back <= REMEMBERED; back++) {
       const at = (this.#next - back + REMEMBERED) % REMEMBERED;
-      if (this.#ids[at] === id) return this.#endings[at] as Ending;
+      if (this.#ids[at] === id) return this.#endings[at] as StreamEnding;
     }
-    return Ending.unknown;
+    return StreamEnding.unknown;
   }
 }

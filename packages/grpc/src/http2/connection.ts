@@ -6,7 +6,7 @@
  */
 import type { Socket } from 'node:net';
 import type { Accountant, Claimant } from '../common/claims.js';
-import type { GrpcServerOptions, Limits } from '../common/options.js';
+import type { GrpcServerOptions, ServerLimits } from '../common/options.js';
 import {
   CLIENT_PREFACE,
   ConnectionError,
@@ -20,13 +20,13 @@ import { turns } from '../common/turns.js';
 import { type CallOwner, ServerCall } from '../grpc/call.js';
 import type { DeadlineWheel } from '../grpc/deadline-wheel.js';
 import type { MethodTable } from '../grpc/method-table.js';
-import type { Refusal, RequestHead } from '../grpc/request-head.js';
+import type { EarlyRefusal, RequestHead } from '../grpc/request-head.js';
 import { ResponseEncoder } from '../hpack/encoder.js';
-import { Budget, PingRule } from './budgets.js';
+import { PingRule, TokenBucket } from './budgets.js';
 import { BufferClaims } from './buffer-claims.js';
 import { CallQueue } from './call-queue.js';
 import { CallTable } from './call-table.js';
-import { ClosedStreams, Ending } from './closed-streams.js';
+import { ClosedStreams, StreamEnding } from './closed-streams.js';
 import { ControlWriter } from './control-writer.js';
 import { FrameReader } from './frame-reader.js';
 import type { HeadSize } from './header-blocks.js';
@@ -38,7 +38,7 @@ import { Sender, type SenderOwner } from './sender.js';
 import { type PeerSettings, serverSettings } from './settings.js';
 
 /** Cumulative counters since the server started. */
-export interface Counters {
+export interface ServerCounters {
   callsStarted: number;
   callsRefused: number;
   callsCancelled: number;
@@ -48,10 +48,10 @@ export interface Counters {
 }
 
 export interface ConnectionOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly deadlines: DeadlineWheel;
-  readonly counters: Counters;
+  readonly counters: ServerCounters;
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
   readonly accountantOf?: GrpcServerOptions['accountantOf'];
@@ -99,14 +99,14 @@ const DEADLINE_SLACK_MS = 20;
  */
 const CALLS_PER_IDLE_FRAME = 8;
 
-const TOO_MUCH_BUFFERED: Refusal = {
+const TOO_MUCH_BUFFERED: EarlyRefusal = {
   httpStatus: 200,
   code: GrpcStatus.resourceExhausted,
   message: 'grpc: too much metadata on this connection',
 };
 
 export class Connection implements CallOwner, SenderOwner, ReceiverOwner, OutputOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly pool: OutputPool;
   readonly memory: QueuedMemory;
@@ -125,8 +125,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #encoder: ResponseEncoder = new ResponseEncoder();
   readonly #receiver: Receiver;
   readonly #reader: FrameReader;
-  readonly #cancels: Budget;
-  readonly #idleFrames: Budget;
+  readonly #cancels: TokenBucket;
+  readonly #idleFrames: TokenBucket;
   readonly #pings: PingRule;
   #state: State = 'open';
   #prefaceBytes = 0;
@@ -179,8 +179,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.sender = new Sender(this, this.#output, this.#encoder);
     this.#receiver = new Receiver(this);
     this.#reader = new FrameReader(this.#receiver, FRAME_BYTES_DEFAULT);
-    this.#cancels = new Budget(owner.limits.cancelBurst, owner.limits.cancelsPerSecond, this.#nowMs);
-    this.#idleFrames = new Budget(owner.limits.idleFrameBurst, owner.limits.idleFramesPerSecond, this.#nowMs);
+    this.#cancels = new TokenBucket(owner.limits.cancelBurst, owner.limits.cancelsPerSecond, this.#nowMs);
+    this.#idleFrames = new TokenBucket(owner.limits.idleFrameBurst, owner.limits.idleFramesPerSecond, this.#nowMs);
     this.#pings = new PingRule(owner.limits.pingIntervalMsMin);
   }
 
@@ -339,7 +339,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     // A cancellation counts against the rate limit only if the call has just begun and is still unanswered. Such cancellations waste the
     // server's work.
     if (!call.isLocalClosed && this.#nowMs - call.startedMs < CANCEL_FREE_MS) this.#takeCancel();
-    this.#remove(call, Ending.resetByPeer);
+    this.#remove(call, StreamEnding.resetByPeer);
     this.#owner.counters.callsCancelled += 1;
     call.cancel(this.#nowMs + DEADLINE_SLACK_MS >= call.deadlineMs ? 'deadline' : 'client');
   }
@@ -403,7 +403,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
 
   /** Removes a call after both sides have closed its stream. */
   complete(call: ServerCall): void {
-    this.#remove(call, Ending.complete);
+    this.#remove(call, StreamEnding.complete);
   }
 
   /** Asks the client not to send the rest of its request, since the response is complete (RFC 9113 8.1). */
@@ -414,7 +414,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   /** Resets a stream for a reason of the server's own, which does not count against the client. */
   abandon(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
-    this.#remove(call, Ending.resetByUs);
+    this.#remove(call, StreamEnding.resetByUs);
   }
 
   /**
@@ -423,14 +423,14 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
    */
   resetStream(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
-    this.#remove(call, Ending.resetByUs);
+    this.#remove(call, StreamEnding.resetByUs);
     call.cancel('protocol');
     this.#takeCancel();
   }
 
   resetClosedStream(streamId: number, code: number): void {
     this.control.resetStream(streamId, code);
-    this.closed.add(streamId, Ending.resetByUs);
+    this.closed.add(streamId, StreamEnding.resetByUs);
   }
 
   #refuseStream(streamId: number, code: number): void {
@@ -439,12 +439,13 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.resetClosedStream(streamId, code);
   }
 
-  #remove(call: ServerCall, ending: Ending): void {
+  #remove(call: ServerCall, ending: StreamEnding): void {
     if (call.isGone) return;
     call.isGone = true;
     this.calls.delete(call.id);
     this.closed.add(call.id, ending);
-    if (ending !== Ending.resetByPeer && this.#resetsDue < this.limits.callsPerConnectionMax) this.#resetsDue += 1;
+    if (ending !== StreamEnding.resetByPeer && this.#resetsDue < this.limits.callsPerConnectionMax)
+      this.#resetsDue += 1;
     if (call.isLocalClosed) this.#lingering.delete(call);
     if (call.deadlineSlot >= 0) this.#owner.deadlines.remove(call);
     if (call.bytesQueued > 0 || call.isBlocked) this.sender.drop(call);
@@ -606,7 +607,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#receiver.stop();
     this.#buffers?.setOutput(0);
     for (const call of this.calls.all()) {
-      this.#remove(call, Ending.resetByUs);
+      this.#remove(call, StreamEnding.resetByUs);
       call.cancel('connection');
     }
   }

@@ -1,6 +1,6 @@
 /** Decodes header blocks into requests. A cache avoids decoding identical blocks twice. */
 
-import type { Limits } from '../common/options.js';
+import type { ServerLimits } from '../common/options.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import { parseRequestHead, type RequestHead, tooLargeHead } from '../grpc/request-head.js';
 import { BlockCache } from '../hpack/block-cache.js';
@@ -28,7 +28,7 @@ export class HeaderBlocks {
   readonly #listBytesMax: number;
   readonly #cache = new BlockCache<Known>();
 
-  constructor(limits: Limits, methods: MethodTable) {
+  constructor(limits: ServerLimits, methods: MethodTable) {
     this.#decoder = new HpackDecoder(limits.headerListBytesMax);
     this.#methods = methods;
     this.#listBytesMax = limits.headerListBytesMax;

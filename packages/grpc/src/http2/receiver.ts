@@ -3,14 +3,14 @@
  *
  * A connection-level error is thrown as a ConnectionError, and the connection sends GOAWAY. A stream-level error resets only that stream.
  */
-import type { Limits } from '../common/options.js';
+import type { ServerLimits } from '../common/options.js';
 import { ConnectionError, ErrorCode, Flag, FrameType, readU31 } from '../common/protocol.js';
 import { COSTLY_BYTES, turns } from '../common/turns.js';
 import type { ServerCall } from '../grpc/call.js';
 import type { MethodTable } from '../grpc/method-table.js';
 import { areTrailersValid, type RequestHead } from '../grpc/request-head.js';
 import type { CallTable } from './call-table.js';
-import { type ClosedStreams, Ending } from './closed-streams.js';
+import { type ClosedStreams, StreamEnding } from './closed-streams.js';
 import { type ControlWriter, PING_BYTES } from './control-writer.js';
 import type { FrameSink } from './frame-reader.js';
 import { HeaderBlocks, type HeadSize } from './header-blocks.js';
@@ -21,7 +21,7 @@ import { type PeerSettings, parsePeerSettings } from './settings.js';
 const PRIORITY_BYTES = 5;
 
 export interface ReceiverOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   readonly methods: MethodTable;
   readonly calls: CallTable<ServerCall>;
   readonly closed: ClosedStreams;
@@ -145,8 +145,8 @@ export class Receiver implements FrameSink {
     if (streamId > this.lastStreamId || streamId % 2 === 0) throw protocolError('DATA on an idle stream');
     this.#owner.idleFrame();
     const ending = this.#owner.closed.ending(streamId);
-    if (ending === Ending.resetByUs) return;
-    if (ending === Ending.complete) throw streamClosed();
+    if (ending === StreamEnding.resetByUs) return;
+    if (ending === StreamEnding.complete) throw streamClosed();
     this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
   }
 
@@ -193,10 +193,12 @@ export class Receiver implements FrameSink {
     if (call !== undefined) return this.#trailers(call, isLast, fields);
     this.#owner.idleFrame();
     const ending = this.#owner.closed.ending(streamId);
-    if (ending === Ending.resetByUs) return;
-    if (ending === Ending.resetByPeer) return this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
+    if (ending === StreamEnding.resetByUs) return;
+    if (ending === StreamEnding.resetByPeer) return this.#owner.resetClosedStream(streamId, ErrorCode.streamClosed);
     // Stream ids must increase (RFC 9113 5.1.1), so a client may not go back and open a stream with an id that it skipped.
-    throw ending === Ending.complete ? streamClosed() : protocolError(`HEADERS on stream ${streamId}, which is past`);
+    throw ending === StreamEnding.complete
+      ? streamClosed()
+      : protocolError(`HEADERS on stream ${streamId}, which is past`);
   }
 
   #trailers(call: ServerCall, isLast: boolean, fields: readonly string[]): void {

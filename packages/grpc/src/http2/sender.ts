@@ -9,7 +9,7 @@
  * (backpressure.ts).
  */
 
-import type { Limits } from '../common/options.js';
+import type { ServerLimits } from '../common/options.js';
 import {
   ConnectionError,
   ErrorCode,
@@ -25,7 +25,7 @@ import {
 import { GrpcStatus } from '../common/status.js';
 import type { CallSender, ServerCall, Trailers } from '../grpc/call.js';
 import { encodeStatusMessage, type MetadataFields, toHeaderFields } from '../grpc/metadata.js';
-import type { Refusal } from '../grpc/request-head.js';
+import type { EarlyRefusal } from '../grpc/request-head.js';
 import { literalFields, type ResponseEncoder } from '../hpack/encoder.js';
 import { Backpressure } from './backpressure.js';
 import { CallQueue } from './call-queue.js';
@@ -41,7 +41,7 @@ const COPY_BYTES_MAX = 1024;
 const DATA_BYTES_MAX = FRAME_BYTES_DEFAULT;
 
 export interface SenderOwner {
-  readonly limits: Limits;
+  readonly limits: ServerLimits;
   /** Called after END_STREAM has been written. */
   localClosed(call: ServerCall): void;
   /**
@@ -196,7 +196,7 @@ export class Sender implements CallSender {
   }
 
   /** Rejects a call before it reaches a handler, with a gRPC "Trailers-Only" response. */
-  refuse(call: ServerCall, refusal: Refusal): void {
+  refuse(call: ServerCall, refusal: EarlyRefusal): void {
     const { httpStatus, code, message, fields = [] } = refusal;
     call.isEnding = true;
     call.hasSentHead = true;

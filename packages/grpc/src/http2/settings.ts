@@ -1,5 +1,5 @@
 /** Encodes and parses SETTINGS frames (RFC 9113 6.5). */
-import type { Limits } from '../common/options.js';
+import type { ServerLimits } from '../common/options.js';
 import {
   ConnectionError,
   ErrorCode,
@@ -22,7 +22,7 @@ export interface PeerSettings {
 }
 
 /** Builds the payload of the server's initial SETTINGS frame. */
-export function serverSettings(limits: Limits): Uint8Array {
+export function serverSettings(limits: ServerLimits): Uint8Array {
   return settingsPayload([
     [Setting.maxConcurrentStreams, limits.callsPerConnectionMax],
     [Setting.initialWindowSize, limits.callWindowBytes],

@@ -4,7 +4,7 @@ import { MessageJson } from '../json/codec.js';
 import type { JsonObject } from '../json/kinds.js';
 import { type JsonPart, JsonText } from '../json/text.js';
 import type { MessageInit, WireCodec } from '../wire/codec.js';
-import { EMPTY_BYTES, Reader } from '../wire/reader.js';
+import { EMPTY_BYTES, ProtoReader } from '../wire/reader.js';
 import { Writer } from '../wire/writer.js';
 
 /** Converts the messages of one type to bytes and to JSON, and back. */
@@ -67,7 +67,7 @@ function copied(bytes: Uint8Array): Uint8Array {
 const KEPT_WRITER_BYTES_MAX = 1024 * 1024;
 
 /** Encoding and decoding are synchronous, so one reader and one writer serve all codecs. */
-const reader = new Reader();
+const reader = new ProtoReader();
 let writer = new Writer();
 
 class MessageCodec<T> implements Codec<T> {

@@ -1,5 +1,5 @@
 /** The interface that generated code implements for each message type, to read and write protobuf's wire format. */
-import type { Reader } from './reader.js';
+import type { ProtoReader } from './reader.js';
 import type { Writer } from './writer.js';
 
 /** A decoded enum value that the schema does not define. */
@@ -24,13 +24,13 @@ export interface WireCodec<T> {
   /** Makes a message with every field at its default. */
   create(): T;
   /** Reads all remaining fields into `message`: overwrites scalars, merges nested messages and appends to lists. */
-  read(reader: Reader, message: T): void;
+  read(reader: ProtoReader, message: T): void;
   /** Writes every field that does not have its default value. */
   write(writer: Writer, message: MessageInit<T>): void;
 }
 
 /** Reads a nested message. If the field occurs again, the new data is merged into `existing`, as protobuf requires. */
-export function readMessage<T>(reader: Reader, codec: WireCodec<T>, existing: T | undefined): T {
+export function readMessage<T>(reader: ProtoReader, codec: WireCodec<T>, existing: T | undefined): T {
   const message = existing ?? codec.create();
   const outer = reader.enter();
   codec.read(reader, message);

@@ -40,7 +40,7 @@ function unsignedBigint(low: number, high: number): bigint {
   return SCRATCH.getBigUint64(0, true);
 }
 
-export class Reader {
+export class ProtoReader {
   #bytes: Uint8Array = EMPTY_BYTES;
   /** Index of the next byte. */
   position = 0;

@@ -24,7 +24,7 @@ import { assert, assertionFailed } from '@quorate/common/assert';
 import { LostEntriesError } from '../common/lost-entries.js';
 import type { Entry, EntryType, HardState, SnapshotMetadata } from '../common/types.js';
 import { PackedEntries } from './packed-entries.js';
-import { type Write, WriteQueue } from './writes.js';
+import { type PendingLogWrite, WriteQueue } from './writes.js';
 
 const NO_ENTRIES: readonly Entry[] = Object.freeze([]);
 const NO_DATA = new Uint8Array(0);
@@ -294,7 +294,7 @@ export class RaftLog {
   }
 
   /** Marks as durable the disk writes of every output batch (Ready) up to this id. Returns the last of those writes. */
-  persisted(id: number): Write | undefined {
+  persisted(id: number): PendingLogWrite | undefined {
     const write = this.writes.complete(id);
     if (write !== undefined) this.persistedIndex = Math.max(this.persistedIndex, write.durableIndex);
     return write;

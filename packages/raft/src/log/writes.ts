@@ -11,7 +11,7 @@
 import { assert } from '@quorate/common/assert';
 import type { HardState } from '../common/types.js';
 
-export interface Write {
+export interface PendingLogWrite {
   readonly id: number;
   /** Tick at which the write began, used to detect a stalled disk. */
   readonly tick: number;
@@ -22,18 +22,18 @@ export interface Write {
 }
 
 export class WriteQueue {
-  readonly #writes: Write[] = [];
+  readonly #writes: PendingLogWrite[] = [];
   #lastId = 0;
 
   get length(): number {
     return this.#writes.length;
   }
 
-  get oldest(): Write | undefined {
+  get oldest(): PendingLogWrite | undefined {
     return this.#writes[0];
   }
 
-  push(write: Write): void {
+  push(write: PendingLogWrite): void {
     assert(write.id > this.#lastId, () => `write ${write.id} after ${this.#lastId}`);
     this.#lastId = write.id;
     this.#writes.push(write);
@@ -48,11 +48,11 @@ export class WriteQueue {
   }
 
   /** Removes all writes up to `id` and returns the last one, or undefined if there was none. */
-  complete(id: number): Write | undefined {
-    let newest: Write | undefined;
+  complete(id: number): PendingLogWrite | undefined {
+    let newest: PendingLogWrite | undefined;
     let durableIndex = 0;
     while (this.#writes[0] !== undefined && this.#writes[0].id <= id) {
-      newest = this.#writes.shift() as Write;
+      newest = this.#writes.shift() as PendingLogWrite;
       durableIndex = Math.max(durableIndex, newest.durableIndex);
     }
     if (newest !== undefined) newest.durableIndex = durableIndex;

@@ -20,7 +20,7 @@ import {
   type Ready,
 } from '../common/types.js';
 import { describeEntry } from '../describe.js';
-import { type Disk, emptyDisk, type MachineState, TestMember } from './test-member.js';
+import { type DurableState, emptyDisk, type MachineState, TestMember } from './test-member.js';
 
 /** A message in flight. For install-snapshot, `state` is the snapshot's data. */
 export interface Envelope {
@@ -28,7 +28,7 @@ export interface Envelope {
   readonly state: MachineState | undefined;
 }
 
-export interface ClusterOptions {
+export interface RaftClusterOptions {
   readonly config: ConfigState;
   readonly members: readonly MemberId[];
   /** Settings that differ from SETTINGS_DEFAULT. */
@@ -52,11 +52,11 @@ const SETTINGS_DEFAULT: Omit<RaftConfig, 'id'> = {
   priority: 100,
 };
 
-export class Cluster {
+export class RaftCluster {
   readonly members: Map<MemberId, TestMember> = new Map();
   network: Envelope[] = [];
   readonly #cut: Set<string> = new Set();
-  readonly #options: ClusterOptions;
+  readonly #options: RaftClusterOptions;
   readonly #leaders: Map<number, MemberId> = new Map();
   /** Maps each (index, term) to the entry's content and the previous entry's term. Used to check Raft's log matching property (rule C2). */
   readonly #written: Map<string, string> = new Map();
@@ -71,12 +71,12 @@ export class Cluster {
   readonly #readFloors: Map<string, number> = new Map();
   readsAnswered = 0;
 
-  constructor(options: ClusterOptions) {
+  constructor(options: RaftClusterOptions) {
     this.#options = options;
     for (const id of options.members) this.#add(id, this.#foundingDisk());
   }
 
-  #foundingDisk(): Disk {
+  #foundingDisk(): DurableState {
     const metadata = { ...FOUNDING, config: this.#options.config };
     return {
       hardState: { term: FOUNDING.term, vote: NO_MEMBER, commit: FOUNDING.index },
@@ -85,7 +85,7 @@ export class Cluster {
     };
   }
 
-  #add(id: MemberId, disk: Disk, settings: Partial<Omit<RaftConfig, 'id'>> = {}): void {
+  #add(id: MemberId, disk: DurableState, settings: Partial<Omit<RaftConfig, 'id'>> = {}): void {
     assert(!this.members.has(id), () => `member ${id} is there already`);
     const config = { ...SETTINGS_DEFAULT, ...this.#options.settings, ...settings, id };
     this.members.set(

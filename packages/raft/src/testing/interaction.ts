@@ -26,15 +26,15 @@ import type {
   SingleChange,
 } from '../common/types.js';
 import { describeEntries, describeMessage, describeProgress, describeReady, describeStatus } from '../describe.js';
-import { Cluster, type Envelope } from './cluster.js';
+import { type Envelope, RaftCluster } from './cluster.js';
 
 const CHANGE_PATTERN = /^(add-voter|add-learner|remove|update)\((\d+)\)$/;
 
 export class Interaction {
-  #cluster: Cluster | undefined;
+  #cluster: RaftCluster | undefined;
   #output: string[] = [];
 
-  get cluster(): Cluster {
+  get cluster(): RaftCluster {
     if (this.#cluster === undefined) throw new Error('the first command must be: cluster');
     return this.#cluster;
   }
@@ -81,7 +81,7 @@ export class Interaction {
       autoLeave: false,
     };
     const members = [...config.voters, ...learners];
-    this.#cluster = new Cluster({ config, members, settings });
+    this.#cluster = new RaftCluster({ config, members, settings });
   }
 
   process(id: MemberId): void {
@@ -119,9 +119,9 @@ export class Interaction {
   }
 }
 
-type Command = (interaction: Interaction, args: readonly string[]) => void;
+type ScriptCommand = (interaction: Interaction, args: readonly string[]) => void;
 
-const COMMANDS: Readonly<Record<string, Command>> = {
+const COMMANDS: Readonly<Record<string, ScriptCommand>> = {
   cluster: (i, args) => i.found(args),
   add: (i, [id]) => i.cluster.addEmpty(Number(id)),
   campaign: (i, [id]) => i.cluster.member(Number(id)).run((raft) => raft.campaign()),
@@ -220,7 +220,7 @@ function describeResult(result: ProposeResult): string {
   return result.accepted ? `accepted ${result.index}@${result.term}` : `refused: ${result.reason}`;
 }
 
-function takeMatching(cluster: Cluster, args: readonly string[]): Envelope[] {
+function takeMatching(cluster: RaftCluster, args: readonly string[]): Envelope[] {
   const filter = new Map(args.map((argument) => argument.split('=') as [string, string]));
   let left = Number(filter.get('count') ?? Number.POSITIVE_INFINITY);
   const matches = (message: Message): boolean =>

@@ -24,7 +24,7 @@ export interface MachineState {
   readonly history: readonly string[];
 }
 
-export interface Disk {
+export interface DurableState {
   hardState: HardState;
   /** Last snapshot; the log begins after it. */
   snapshot: MachineState;
@@ -32,14 +32,14 @@ export interface Disk {
 }
 
 /** Disk of a member that has never run. */
-export function emptyDisk(): Disk {
+export function emptyDisk(): DurableState {
   const metadata: SnapshotMetadata = { index: 0, term: 0, config: EMPTY_CONFIG };
   return { hardState: { term: 0, vote: 0, commit: 0 }, snapshot: { metadata, history: [] }, entries: [] };
 }
 
 export class TestMember {
   readonly id: MemberId;
-  readonly disk: Disk;
+  readonly disk: DurableState;
   readonly #config: RaftConfig;
   readonly #onChange: (member: TestMember) => void;
   /** Undefined while the member is down. */
@@ -52,7 +52,7 @@ export class TestMember {
   /** Received snapshot data, by index. */
   readonly #received: Map<number, MachineState> = new Map();
 
-  constructor(config: RaftConfig, disk: Disk, onChange: (member: TestMember) => void) {
+  constructor(config: RaftConfig, disk: DurableState, onChange: (member: TestMember) => void) {
     this.id = config.id;
     this.disk = disk;
     this.#config = config;

@@ -2,7 +2,7 @@
 import type { MemberId } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { PeerMessage } from '../wire/index.js';
-import type { Checks } from './checks/checks.js';
+import type { MemberChecks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
@@ -20,7 +20,7 @@ export interface Recipients {
   readonly router: RequestRouter;
   readonly snapshots: Snapshots;
   readonly storeDuties: StoreDuties;
-  readonly checks: Checks;
+  readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
   readonly directories: DirectoryMarks;
   readonly departure: Departure;

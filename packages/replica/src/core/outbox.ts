@@ -10,11 +10,11 @@ import { PeerEncoder, type PeerMessage } from '../wire/index.js';
 import type { ReplicaSeams } from './owner.js';
 import { channelOf } from './requests/channels.js';
 import { CommitNotices } from './timing/commit-notices.js';
-import { type Rounds, SpareHeartbeats } from './timing/spare-heartbeats.js';
+import { type HeartbeatRounds, SpareHeartbeats } from './timing/spare-heartbeats.js';
 import type { TurnMeter } from './turn-meter.js';
 
 export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> {
-  readonly rounds: Rounds;
+  readonly rounds: HeartbeatRounds;
   readonly turns: TurnMeter;
   readonly isEncrypted: boolean;
   sendSnapshot(message: Extract<Message, { readonly type: 'install-snapshot' }>): void;

@@ -24,7 +24,7 @@ import type { Wal } from '../wal/wal.js';
 import { decodePeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
 import type { RecoveredState } from './boot/recovery.js';
-import type { Checks } from './checks/checks.js';
+import type { MemberChecks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
 import { type Failure, noLeader, type Result, stopping } from './common/failure.js';
 import { FORWARD_ID_BOUND, READ_CONTEXT_BOUND, REPLICA_LIMITS, WATCH_SLICE } from './common/limits.js';
@@ -98,7 +98,7 @@ export class Replica implements NetworkInput {
   /** This member's estimate of cluster time. */
   readonly time: ClusterTime;
   readonly turns: TurnMeter;
-  readonly checks: Checks;
+  readonly checks: MemberChecks;
   readonly quarantine: Quarantine;
   readonly directories: DirectoryMarks;
   readonly #work: WorkMeter;

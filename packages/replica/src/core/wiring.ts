@@ -5,7 +5,7 @@ import type { WatchHub } from '@quorate/store';
 import type { DiskError } from '../seams/index.js';
 import type { SnapshotFile } from '../wal/snapshot-file.js';
 import type { Wal } from '../wal/wal.js';
-import { Checks } from './checks/checks.js';
+import { MemberChecks } from './checks/checks.js';
 import { Quarantine } from './checks/quarantine.js';
 import type { Failure, Result } from './common/failure.js';
 import { LEARNERS_MAX } from './common/limits.js';
@@ -47,7 +47,7 @@ export interface Parts {
   /** A snapshot from the leader replaces the state, so the result must not be kept. */
   readonly state: () => StateMachine;
   readonly priorities: () => Priorities;
-  readonly checks: () => Checks;
+  readonly checks: () => MemberChecks;
   readonly nowTick: () => number;
   readonly deadlineTick: () => number;
   readonly refusal: () => Failure | undefined;
@@ -94,9 +94,9 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
   return { priorities, departure };
 }
 
-export function makeChecks(parts: Parts, storeDuties: StoreDuties): Checks {
+export function makeChecks(parts: Parts, storeDuties: StoreDuties): MemberChecks {
   const { options, seams, owner, raft, peers, state, outbox, read } = parts;
-  return new Checks(options, {
+  return new MemberChecks(options, {
     ...seams,
     raft,
     peers,

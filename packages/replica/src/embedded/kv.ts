@@ -11,7 +11,7 @@ import {
   type RangeResult,
   type Selecting,
   type SetResult,
-  type Writer,
+  type TxnSender,
 } from '@quorate/api';
 import { CALL } from '@quorate/api/arguments/call-options';
 import { Dialect, isBytes, isDetached } from '@quorate/api/arguments/index';
@@ -58,7 +58,7 @@ const DIALECT = new Dialect(
 export class MemberKv extends Kv {
   readonly #backend: MemberBackend;
 
-  constructor(backend: MemberBackend, writes: Writer) {
+  constructor(backend: MemberBackend, writes: TxnSender) {
     super(wrapped(backend), writes, DIALECT);
     this.#backend = backend;
   }

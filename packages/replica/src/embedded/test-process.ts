@@ -37,7 +37,7 @@ export interface MovableClock extends Clock {
 }
 
 /** A test clock to which simulated processes report their activity. */
-export interface ProcessClock extends MovableClock {
+export interface ActivityClock extends MovableClock {
   noteActivity(): void;
 }
 
@@ -46,7 +46,7 @@ export class TestProcess implements Backend {
   readonly name: string;
   readonly leases: LeaseBackend;
   readonly random: () => number;
-  readonly #time: ProcessClock;
+  readonly #time: ActivityClock;
   readonly #backend: MemberBackend;
   readonly #network: Required<TestNetwork>;
   /**
@@ -60,7 +60,7 @@ export class TestProcess implements Backend {
 
   constructor(
     member: Pick<Member, 'door'>,
-    clock: ProcessClock,
+    clock: ActivityClock,
     { name, random, network }: { readonly name: string; readonly random: () => number; readonly network: TestNetwork },
   ) {
     this.#time = clock;

@@ -2,7 +2,7 @@
 import type { Member } from '../member/interface/api.js';
 import { Standalone } from '../member/standalone.js';
 import { TestClock } from './test-clock.js';
-import type { ProcessClock, TestNetwork, TestProcess } from './test-process.js';
+import type { ActivityClock, TestNetwork, TestProcess } from './test-process.js';
 
 export interface TestStoreOptions extends TestNetwork {
   /** Seed for all random choices. Default: 1. */
@@ -18,7 +18,7 @@ export interface TestStoreOptions extends TestNetwork {
 
 export interface TestWorld {
   readonly member: Pick<Member, 'door'>;
-  readonly clock: ProcessClock;
+  readonly clock: ActivityClock;
   readonly random: () => number;
   readonly network: TestNetwork;
   /** The running handlers with their processes, if the clock waits for handlers. */

@@ -4,7 +4,7 @@ import { AppendixReader } from '@quorate/etcd-files/appendix';
 import { readAuth } from '@quorate/etcd-files/auth-rows';
 import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
 import { BoltReader, damaged } from '@quorate/etcd-files/bolt-reader';
-import type { Applied } from '@quorate/etcd-files/etcd-log';
+import type { DatabasePosition } from '@quorate/etcd-files/etcd-log';
 import { Fields } from '@quorate/etcd-files/fields';
 import type { FileWindow } from '@quorate/etcd-files/file-window';
 import { KeyHistory } from '@quorate/etcd-files/key-history';
@@ -26,7 +26,7 @@ const CORRUPT_FIELD = '\x10\x02';
 
 export class EtcdDatabase {
   /** The position of the database in etcd's log, with what else the check of that log needs. */
-  readonly applied: Applied;
+  readonly applied: DatabasePosition;
   /** Number of members in etcd's cluster. */
   readonly members: number;
   /** Whether etcd has found that its members differ. */
@@ -150,7 +150,7 @@ function refuse(): never {
 }
 
 /** A compaction that etcd has only scheduled counts, because etcd refuses reads below it already. */
-function readMeta(bolt: BoltReader): Pick<Applied, 'index' | 'compactRevision'> {
+function readMeta(bolt: BoltReader): Pick<DatabasePosition, 'index' | 'compactRevision'> {
   let [index, compactRevision] = [0, 0];
   for (const row of bolt.rows('meta')) {
     const value = bolt.valueOf(row);

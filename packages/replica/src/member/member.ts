@@ -11,7 +11,7 @@ import { withPort } from '../adapters/tcp/listen.js';
 import type { Transport } from '../adapters/tcp/sockets.js';
 import { type Beginning, type Booted, boot } from '../core/boot/boot.js';
 import type { Booting } from '../core/boot/boot-steps.js';
-import { CheckedMember } from './arguments/member.js';
+import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
 import { backupReader } from './backup-reader.js';
 import { faultsTo } from './door.js';
@@ -52,7 +52,7 @@ async function openOnce(settings: MemberSettings, mayAttach: boolean): Promise<B
   const folder = await OpenDirectory.claim(settings.dir, mayAttach);
   try {
     const member = await openSecured(folder, settings);
-    return new CheckedMember(member, ownerDoor(member.door));
+    return new ValidatingMember(member, ownerDoor(member.door));
   } catch (error) {
     await within(DISK_GRACE_MS, folder.leave());
     throw openError(error, settings.signal);

@@ -15,7 +15,7 @@ import { count, type ReplicaCounters, zeroCounters } from '../core/state/counter
 import { noTrace } from '../seams/index.js';
 import { VERSIONS } from '../wire/versions.js';
 import { checks } from './arguments/kinds.js';
-import { CheckedMember } from './arguments/member.js';
+import { ValidatingMember } from './arguments/member.js';
 import { backupOf, faultsTo } from './door.js';
 import {
   type BareMember,
@@ -48,7 +48,7 @@ const standaloneOptions = checks.optionalRecord<StandaloneOptions>({
 export function openStandalone(options?: StandaloneOptions): BareMember {
   const { name = 'default', clientAddress = '', onFault } = standaloneOptions(options);
   const member = new Standalone(name, clientAddress, faultsTo(onFault));
-  return new CheckedMember(member, ownerDoor(member.door));
+  return new ValidatingMember(member, ownerDoor(member.door));
 }
 
 const MEMBER_ID = 1;

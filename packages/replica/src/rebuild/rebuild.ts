@@ -8,6 +8,7 @@ import { setImmediate } from 'node:timers/promises';
 import {
   type Archive,
   ArchiveError,
+  type ArchiveReadOptions,
   ancestorsOf,
   type Catalog,
   chooseTimeline,
@@ -15,7 +16,6 @@ import {
   type LogEntry,
   type Moment,
   Reading,
-  type ReadOptions,
   readCatalog,
   type Target,
   type Timeline,
@@ -37,7 +37,7 @@ import { REVISION_GAP } from './revision-gap.js';
 /** Entries between two pauses. */
 const SLICE_ENTRIES = 8_192;
 
-export interface RebuildOptions extends ReadOptions {
+export interface RebuildOptions extends ArchiveReadOptions {
   /** The bucket's catalog, if the caller has read it already. */
   readonly catalog?: Catalog | undefined;
   /** Receives the number of bytes that have been read, and their total. */

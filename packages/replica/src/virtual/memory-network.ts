@@ -15,7 +15,7 @@ import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/tcp/frame-
 import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '../core/members/directory-marks.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
-import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type Versions } from '../wire/versions.js';
+import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type VersionRange } from '../wire/versions.js';
 import { isJoined, join } from './chunks.js';
 
 export interface MemoryNetworkOptions {
@@ -36,7 +36,7 @@ export interface MemoryEndpointOptions {
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;
   /** Protocol versions of this member; default VERSIONS. */
-  readonly versions?: Versions | undefined;
+  readonly versions?: VersionRange | undefined;
 }
 
 /** Probability of each fault per frame, from 0 to 1. */
@@ -274,7 +274,7 @@ export class MemoryEndpoint implements Network {
     return this.self.id;
   }
 
-  get versions(): Versions {
+  get versions(): VersionRange {
     return this.#options.versions ?? VERSIONS;
   }
 
@@ -363,7 +363,7 @@ export class MemoryEndpoint implements Network {
  * Returns true if a member that supports the protocol versions `own` accepts a handshake with the versions `offer`. One common version is
  * enough, except for a member of release 0.1.0, which requires an exact match.
  */
-function reads(own: Versions, offer: Versions): boolean {
+function reads(own: VersionRange, offer: VersionRange): boolean {
   const isFirst = own.highest === FIRST_VERSION.highest;
   return isFirst ? offer.highest === FIRST_VERSION.highest : commonVersion(own, offer) !== undefined;
 }

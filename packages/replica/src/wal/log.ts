@@ -28,7 +28,7 @@ import { SegmentPreparer } from './preparer.js';
 import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenOf } from './segment-info.js';
 import { SegmentRemover } from './segment-remover.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
-import { inOrder, type Step } from './steps.js';
+import { type DiskStep, inOrder } from './steps.js';
 
 export const SEGMENT_BYTES_MIN = 1024;
 export const SEGMENT_BYTES_DEFAULT: number = 64 * 1024 * 1024;
@@ -428,7 +428,7 @@ export class Wal {
    *
    * Run this step before resetting the log to that snapshot, and before removing an older snapshot.
    */
-  readonly #syncSnapshots: Step = (next) =>
+  readonly #syncSnapshots: DiskStep = (next) =>
     this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, (error) => next(error?.code === 'not-found' ? undefined : error));
 
   #syncUnsynced(done: DiskDone): void {
@@ -483,7 +483,7 @@ export class Wal {
     this.#preparer.prepare(this.#segment().sequence + 1, sizeBytes);
   }
 
-  #firstSegmentSteps(state: WalState): readonly Step[] {
+  #firstSegmentSteps(state: WalState): readonly DiskStep[] {
     const first = segmentInfo(1, 0);
     const { path } = first;
     this.#segments.push(first);
@@ -504,7 +504,7 @@ export class Wal {
     ];
   }
 
-  #repairSteps(state: WalState): readonly Step[] {
+  #repairSteps(state: WalState): readonly DiskStep[] {
     const { path } = this.#segment();
     const { rewrite, unused } = state;
     return [

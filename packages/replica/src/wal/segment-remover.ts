@@ -2,7 +2,7 @@
 import type { Disk, DiskDone } from '../seams/index.js';
 import { WAL_DIRECTORY } from './format/segment.js';
 import type { SegmentInfo } from './segment-info.js';
-import { inOrder, type Step } from './steps.js';
+import { type DiskStep, inOrder } from './steps.js';
 
 export interface RemoverOwner {
   /** Whether the last segment's header and hard state are durable. */
@@ -16,7 +16,7 @@ export class SegmentRemover {
   /** The log's own list. The log appends to it, and this class removes from its front. */
   readonly #segments: SegmentInfo[];
   readonly #owner: RemoverOwner;
-  readonly #releases: Step[] = [];
+  readonly #releases: DiskStep[] = [];
   #releasing = false;
 
   constructor(disk: Disk, segments: SegmentInfo[], owner: RemoverOwner) {

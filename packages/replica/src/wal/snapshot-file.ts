@@ -30,7 +30,7 @@ import {
 } from './format/snapshot-header.js';
 import { SnapshotFramer } from './format/snapshot-stream.js';
 import { ReadWindow } from './read-window.js';
-import { inOrder, type Step } from './steps.js';
+import { type DiskStep, inOrder } from './steps.js';
 
 export type { DirectoryIds } from './format/snapshot-header.js';
 
@@ -86,7 +86,7 @@ export class SnapshotWriter {
   #unsyncedBytes = 0;
   #failure: DiskError | undefined;
   /** Disk operations that are queued until the file has been created. */
-  #waiting: Step[] | undefined = [];
+  #waiting: DiskStep[] | undefined = [];
   #state: 'writing' | 'finishing' | 'over' = 'writing';
 
   constructor(disk: Disk, platform: Platform, ids: DirectoryIds, metadata: SnapshotMetadata) {
@@ -99,7 +99,7 @@ export class SnapshotWriter {
     this.#temporary = `${SNAPSHOT_DIRECTORY}/${temporary}`;
     const { header } = this.#framer;
     this.#offset = header.length;
-    const steps: readonly Step[] = [
+    const steps: readonly DiskStep[] = [
       (next) => disk.makeDirectory(SNAPSHOT_DIRECTORY, next),
       (next) => disk.create(this.#temporary, 0, next),
       (next) => disk.write(this.#temporary, 0, [header], next),
@@ -121,14 +121,14 @@ export class SnapshotWriter {
     const offset = this.#offset;
     const chunks = this.#framer.blocks(chunk);
     for (const part of chunks) this.#offset += part.length;
-    const written: Step = (next) => this.#disk.write(this.#temporary, offset, chunks, next);
+    const written: DiskStep = (next) => this.#disk.write(this.#temporary, offset, chunks, next);
     this.#unsyncedBytes += chunk.length;
     if (this.#unsyncedBytes < SYNC_BYTES) {
       this.#whenOpen(written, done);
       return;
     }
     this.#unsyncedBytes = 0;
-    const synced: Step = (next) => this.#disk.sync(this.#temporary, next);
+    const synced: DiskStep = (next) => this.#disk.sync(this.#temporary, next);
     this.#whenOpen((next) => inOrder([written, synced], next), done);
   }
 
@@ -140,7 +140,7 @@ export class SnapshotWriter {
     const offset = this.#offset;
     this.#offset += end.length;
     const path = `${SNAPSHOT_DIRECTORY}/${this.#name}`;
-    const steps: readonly Step[] = [
+    const steps: readonly DiskStep[] = [
       (next) => this.#disk.write(this.#temporary, offset, [end], next),
       (next) => this.#disk.sync(this.#temporary, next),
       (next) => this.#disk.syncDirectory('', next),
@@ -197,7 +197,7 @@ export class SnapshotWriter {
   }
 
   /** Runs `step` once the file has been created. If a step fails, all later steps get the same error, so the file never has a gap. */
-  #whenOpen(step: Step, done: DiskDone): void {
+  #whenOpen(step: DiskStep, done: DiskDone): void {
     const ended: DiskDone = (error) => {
       this.#failure ??= error;
       done(this.#failure);
@@ -291,7 +291,7 @@ export function listSnapshots(disk: Disk): readonly SnapshotFile[] {
  */
 export function removeSnapshots(disk: Disk, keep: SnapshotFile | undefined, done: DiskDone = () => {}): void {
   const files = filesUnderWay(disk);
-  const steps: Step[] = [];
+  const steps: DiskStep[] = [];
   for (const name of disk.list(SNAPSHOT_DIRECTORY)) {
     const match = NAME.exec(name);
     const path = `${SNAPSHOT_DIRECTORY}/${name}`;

@@ -1,10 +1,10 @@
 /** Runs disk operations one after another, without promises. */
 import type { DiskDone } from '../seams/index.js';
 
-export type Step = (next: DiskDone) => void;
+export type DiskStep = (next: DiskDone) => void;
 
 /** Runs the steps in order. The first error ends the run. */
-export function inOrder(steps: readonly Step[], done: DiskDone): void {
+export function inOrder(steps: readonly DiskStep[], done: DiskDone): void {
   const run = (position: number): void => {
     const step = steps[position];
     if (step === undefined) {

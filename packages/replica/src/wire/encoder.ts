@@ -21,7 +21,7 @@ import {
   RAFT_CODES,
 } from './codes.js';
 import { type HashMessage, type PeerMessage, REASON_CHARS_MAX, type WireMessage } from './messages.js';
-import { ByteWriter } from './writer.js';
+import { WireWriter } from './writer.js';
 
 /** Entry data of at least this size is sent as a separate chunk instead of being copied. */
 const VIEW_BYTES_MIN = 2048;
@@ -36,13 +36,13 @@ interface EntriesBlock {
 /** Encodes messages one after another. Keep one encoder per member. */
 export class PeerEncoder {
   readonly #platform: Platform;
-  readonly #writer: ByteWriter;
+  readonly #writer: WireWriter;
   /** Cached blocks of encoded entries, most recent first. */
   #blocks: EntriesBlock[] = [];
 
   constructor(platform: Platform) {
     this.#platform = platform;
-    this.#writer = new ByteWriter(platform);
+    this.#writer = new WireWriter(platform);
   }
 
   /**
@@ -154,7 +154,7 @@ export function encodePeerMessage(platform: Platform, message: PeerMessage): rea
   return new PeerEncoder(platform).encode(message);
 }
 
-export function writeConfigState(writer: ByteWriter, config: ConfigState): void {
+export function writeConfigState(writer: WireWriter, config: ConfigState): void {
   for (const members of [config.voters, config.learners, config.votersOutgoing, config.learnersNext]) {
     writer.varint(members.length);
     let before = 0;
@@ -167,7 +167,7 @@ export function writeConfigState(writer: ByteWriter, config: ConfigState): void 
   writer.flag(config.autoLeave);
 }
 
-function writeRaftFields(writer: ByteWriter, message: Exclude<WireMessage, AppendMessage>): void {
+function writeRaftFields(writer: WireWriter, message: Exclude<WireMessage, AppendMessage>): void {
   switch (message.type) {
     case 'append-response':
       writer.varint(message.index);
@@ -210,7 +210,7 @@ function writeRaftFields(writer: ByteWriter, message: Exclude<WireMessage, Appen
 }
 
 /** Encodes log entries in three parts: the number of entries, a table of entry headers, and the entries' data. */
-function encodeEntries(platform: Platform, writer: ByteWriter, entries: readonly Entry[]): readonly Uint8Array[] {
+function encodeEntries(platform: Platform, writer: WireWriter, entries: readonly Entry[]): readonly Uint8Array[] {
   writer.varint(entries.length);
   let index = (entries[0] as Entry).index;
   let term = 0;
@@ -272,7 +272,7 @@ function unknownMessage(message: never): RangeError {
   return new RangeError(`no such message: ${JSON.stringify(message)}`);
 }
 
-function writeHash(writer: ByteWriter, { status, hash, origin }: HashMessage): void {
+function writeHash(writer: WireWriter, { status, hash, origin }: HashMessage): void {
   writer.u8(origin === undefined ? codeOf(HASH_STATUSES, status) : HASH_WITH_ORIGIN);
   writer.varint(hash);
   if (origin === undefined) return;

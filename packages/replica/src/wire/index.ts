@@ -5,4 +5,4 @@ export { WireError } from './error.js';
 export * from './messages.js';
 export { frameReader, readShortString } from './reader.js';
 export * from './versions.js';
-export { ByteWriter } from './writer.js';
+export { WireWriter } from './writer.js';

@@ -14,19 +14,19 @@
  */
 import { LATEST_CLUSTER_VERSION } from '@quorate/store/model/features';
 
-export interface Versions {
+export interface VersionRange {
   readonly lowest: number;
   readonly highest: number;
 }
 
 /** Versions that this program supports. */
-export const VERSIONS: Versions = { lowest: 1, highest: LATEST_CLUSTER_VERSION };
+export const VERSIONS: VersionRange = { lowest: 1, highest: LATEST_CLUSTER_VERSION };
 
 /**
  * The only protocol version of release 0.1.0. That release cannot parse the handshake of a newer release, and responds by offering version
  * 1.
  */
-export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
+export const FIRST_VERSION: VersionRange = { lowest: 1, highest: 1 };
 
 /**
  * Returns the protocol versions to offer after a peer has rejected the first handshake, or undefined if a retry is pointless.
@@ -34,24 +34,24 @@ export const FIRST_VERSION: Versions = { lowest: 1, highest: 1 };
  * A retry helps only with a peer that runs release 0.1.0, which cannot parse an offer of newer versions. The second offer is then version 1
  * alone. There is no retry if the first offer excluded version 1.
  */
-export function nextOffer(offer: Versions, theirs: Versions): Versions | undefined {
+export function nextOffer(offer: VersionRange, theirs: VersionRange): VersionRange | undefined {
   const isFirst = theirs.highest === FIRST_VERSION.highest && offer.highest > FIRST_VERSION.highest;
   return isFirst && offer.lowest <= FIRST_VERSION.highest ? FIRST_VERSION : undefined;
 }
 
 /** Returns the highest version in both ranges, or undefined if the ranges do not overlap. */
-export function commonVersion(one: Versions, other: Versions): number | undefined {
+export function commonVersion(one: VersionRange, other: VersionRange): number | undefined {
   const highest = Math.min(one.highest, other.highest);
   return highest >= Math.max(one.lowest, other.lowest) ? highest : undefined;
 }
 
 /** Describes a version mismatch between this member (`own`) and a peer (`other`), and how to fix it. */
-export function describeMismatch(own: Versions, other: Versions): string {
+export function describeMismatch(own: VersionRange, other: VersionRange): string {
   const isOlder = own.highest < other.lowest;
   const remedy = isOlder ? 'start this member with the release that the other one runs' : 'upgrade the other member';
   return `this member speaks ${describe(own)}, the other one ${describe(other)}: ${remedy}`;
 }
 
-function describe({ lowest, highest }: Versions): string {
+function describe({ lowest, highest }: VersionRange): string {
   return lowest === highest ? `version ${highest}` : `versions ${lowest} to ${highest}`;
 }

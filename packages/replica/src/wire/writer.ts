@@ -12,7 +12,7 @@ import type { Platform } from '@quorate/store';
 /** Size of each shared output buffer (slab). A larger buffer is allocated if one frame's fields need more room. */
 const SLAB_BYTES = 16 * 1024;
 
-export class ByteWriter {
+export class WireWriter {
   readonly #platform: Platform;
   #slab: Uint8Array = new Uint8Array(0);
   /** Start of the fields written since the last take(). */

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
 import * as fc from 'fast-check';
-import { ByteWriter, frameReader, readShortString, WireError } from '../../src/wire/index.js';
+import { frameReader, readShortString, WireError, WireWriter } from '../../src/wire/index.js';
 import { platform } from './platform.js';
 
 const safeInteger = fc.oneof(
@@ -18,7 +18,7 @@ describe('fields', () => {
   test('a safe integer reads back, and takes the bytes that seven bits a byte need', () => {
     fc.assert(
       fc.property(safeInteger, (value) => {
-        const writer = new ByteWriter(platform);
+        const writer = new WireWriter(platform);
         writer.varint(value);
         const bytes = writer.take();
         assert.equal(bytes.length, Math.max(1, Math.ceil(value.toString(2).length / 7)));
@@ -43,7 +43,7 @@ describe('fields', () => {
           { maxLength: 20 },
         ),
         (records) => {
-          const writer = new ByteWriter(platform);
+          const writer = new WireWriter(platform);
           const taken = records.map((record) => {
             writer.varint(record.integer);
             writer.u32(record.word);
@@ -80,13 +80,13 @@ describe('fields', () => {
   });
 
   test('an impossible count is refused before it is used', () => {
-    const writer = new ByteWriter(platform);
+    const writer = new WireWriter(platform);
     writer.varint(Number.MAX_SAFE_INTEGER);
     assert.throws(() => frameReader(writer.take()).count(1, 'things'), WireError);
   });
 
   test('a value without an encoding is the programmer’s error and leaves no trace in the next frame', () => {
-    const writer = new ByteWriter(platform);
+    const writer = new WireWriter(platform);
     writer.u8(7);
     for (const value of [-1, 0.5, Number.NaN, 2 ** 53]) assert.throws(() => writer.varint(value), RangeError);
     assert.throws(() => writer.u32(2 ** 32), RangeError);

@@ -51,22 +51,22 @@ const BRIEF_ITEMS_MAX = 128;
 const CONTROLS_MAX = 16;
 
 /** The loggable fields of a request, copied from its buffers. Lists keep a gap for each item without such fields. */
-export type Fields = Readonly<Record<string, unknown>>;
+export type AuditFields = Readonly<Record<string, unknown>>;
 
 /** Returns the request's fields that are safe to log, or undefined if there are none. The decoders limit how deeply a request is nested. */
-export function fieldsOf(request: unknown): Fields | undefined {
-  return partOf(request) as Fields | undefined;
+export function fieldsOf(request: unknown): AuditFields | undefined {
+  return partOf(request) as AuditFields | undefined;
 }
 
 /** Describes a call in full. With the `response` of a transaction, the branches that did not run are left out. */
-export function aboutOf(fields: Fields | undefined, response?: TxnResponse): object | undefined {
+export function aboutOf(fields: AuditFields | undefined, response?: TxnResponse): object | undefined {
   return withoutGaps(response === undefined ? fields : branchesRun(fields, response)) as object | undefined;
 }
 
 /** Describes a call that changed nothing. */
-export function brieflyAbout(fields: Fields | undefined): object | undefined {
+export function brieflyAbout(fields: AuditFields | undefined): object | undefined {
   if (fields?.['truncated'] !== undefined) return fields;
-  const about = aboutOf(startOf(fields) as Fields | undefined);
+  const about = aboutOf(startOf(fields) as AuditFields | undefined);
   const text = JSON.stringify(about ?? {});
   return text.length <= BRIEF_MAX ? about : { truncated: clipped(text, BRIEF_MAX) };
 }
@@ -116,14 +116,14 @@ function textOfBytes(bytes: Uint8Array): string | object {
   return { start: text, bytes: bytes.length, sha256: createHash('sha256').update(bytes).digest('hex') };
 }
 
-function branchesRun(fields: Fields | undefined, { succeeded, responses }: TxnResponse): Fields {
+function branchesRun(fields: AuditFields | undefined, { succeeded, responses }: TxnResponse): AuditFields {
   const branch = succeeded ? 'success' : 'failure';
-  const operations = (fields?.[branch] ?? []) as readonly (Fields | undefined)[];
+  const operations = (fields?.[branch] ?? []) as readonly (AuditFields | undefined)[];
   const run = operations.map((operation, index) => {
     const nested = responses[index]?.responseTxn;
     return nested === undefined
       ? operation
-      : { requestTxn: branchesRun(operation?.['requestTxn'] as Fields | undefined, nested) };
+      : { requestTxn: branchesRun(operation?.['requestTxn'] as AuditFields | undefined, nested) };
   });
   return { [branch]: run };
 }
@@ -135,7 +135,7 @@ function withoutGaps(part: unknown): unknown {
   return items.length === 0 ? undefined : items;
 }
 
-function objectOf(fields: readonly (readonly [name: string, value: unknown])[]): Fields | undefined {
+function objectOf(fields: readonly (readonly [name: string, value: unknown])[]): AuditFields | undefined {
   const present = fields.filter(([, value]) => value !== undefined);
   return present.length === 0 ? undefined : Object.fromEntries(present);
 }

@@ -9,7 +9,7 @@ import { appendFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
 import { TEXT_MAX } from './audit-about.js';
-import { basicOf, type Callers, type Credentials, textOf } from './callers.js';
+import { basicOf, type Callers, type PresentedCredentials, textOf } from './callers.js';
 import { RefusalBudget } from './refusal-budget.js';
 
 export interface AuditEntry {
@@ -88,7 +88,7 @@ type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
  * Identifies a caller before the call runs, because the call may invalidate the caller's credentials. The returned function gives the audit
  * fields. It identifies an unknown caller again, whose password may have been verified meanwhile, and remembers the first user it finds.
  */
-export function whoOf(callers: Callers | undefined, credentials: Credentials): () => Who {
+export function whoOf(callers: Callers | undefined, credentials: PresentedCredentials): () => Who {
   let caller = callers?.identify(credentials);
   return () => {
     if (typeof caller !== 'object') caller = callers?.identify(credentials);

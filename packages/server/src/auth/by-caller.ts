@@ -1,7 +1,7 @@
 /** Keeps one set of handlers for each active caller. The handlers reach the member only through that caller's UserDoor. */
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
 
-interface Entry<Handlers> {
+interface CallerHandlers<Handlers> {
   readonly caller: Caller;
   readonly handlers: Handlers;
 }
@@ -12,12 +12,12 @@ export class ByCaller<Handlers> {
   readonly #make: (door: UserDoor) => Handlers;
   /** The doors that calls may still use. The budget charges a caller once, so no caller may get a second set while its first is in use. */
   readonly #doors = new Map<string, WeakRef<UserDoor>>();
-  readonly #entries = new WeakMap<UserDoor, Entry<Handlers>>();
+  readonly #entries = new WeakMap<UserDoor, CallerHandlers<Handlers>>();
   readonly #collected = new FinalizationRegistry<string>((name) => {
     if (this.#doors.get(name)?.deref() === undefined) this.#doors.delete(name);
   });
   /** The result of the last lookup: consecutive calls usually come from the same caller. */
-  #last: Entry<Handlers> | undefined;
+  #last: CallerHandlers<Handlers> | undefined;
 
   constructor(door: ServedDoor, make: (door: UserDoor) => Handlers) {
     this.anonymous = make(new UserDoor(door, undefined));
@@ -31,7 +31,7 @@ export class ByCaller<Handlers> {
     return this.#last.handlers;
   }
 
-  #entryOf(caller: Caller): Entry<Handlers> {
+  #entryOf(caller: Caller): CallerHandlers<Handlers> {
     const name = `${caller.revision} ${caller.passwordRevision} ${caller.tokenKey === undefined} ${caller.user}`;
     const used = this.#doors.get(name)?.deref();
     const known = used && this.#entries.get(used);

@@ -8,7 +8,7 @@ import { hashPassword } from '@quorate/replica/machine';
 import { ClientGate, type ClientGateOptions } from '@quorate/replica/serving';
 import { NO_AUTH } from '@quorate/store';
 import { Jwt, type JwtOptions } from './jwt.js';
-import { PasswordChecks, type Refused, type Verdict } from './password-checks.js';
+import { PasswordChecks, type PasswordVerdict, type RefusedLogin } from './password-checks.js';
 import { SignedTokens } from './signed-tokens.js';
 import { TokenMap } from './token-map.js';
 
@@ -29,16 +29,16 @@ export const CALLER_DEFAULTS: CallerOptions = { tokenTtlMs: 60 * 60_000, passwor
 export const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
 
 /** The credentials that a client presented. */
-export interface Credentials {
+export interface PresentedCredentials {
   /** The `Authorization` header. It holds a bare token, a `Bearer` token, or `Basic` credentials (name and password). */
   readonly authorization: string | undefined;
   readonly certificateName: string | undefined;
 }
 
 /** The verdict on a request's password. `limited` means that the password is right, and its user has sent too many requests. */
-export type Checked = Verdict | { readonly outcome: 'limited'; readonly waitMs: number };
+export type Checked = PasswordVerdict | { readonly outcome: 'limited'; readonly waitMs: number };
 
-export type Login = { readonly outcome: 'ok'; readonly token: string | undefined } | Refused;
+export type Login = { readonly outcome: 'ok'; readonly token: string | undefined } | RefusedLogin;
 
 const BEARER = /^bearer /i;
 const BASIC = /^basic +/i;
@@ -106,7 +106,7 @@ export class Callers {
    * Pass the client's `address` whenever the client can learn the result, so that the throttle applies. Leave it out after check().
    */
   identify(
-    { authorization, certificateName }: Credentials,
+    { authorization, certificateName }: PresentedCredentials,
     address?: string,
   ): Caller | 'invalid' | 'unchecked' | undefined {
     if (authorization === undefined || authorization === '') {

@@ -11,12 +11,12 @@ import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
 
 /** A failed login. `refused` means that the user is unknown or the password is wrong. */
-export type Refused =
+export type RefusedLogin =
   | { readonly outcome: 'refused' | 'disabled' }
   | { readonly outcome: 'wait'; readonly waitMs: number };
-export type Verdict = { readonly outcome: 'ok' } | Refused;
+export type PasswordVerdict = { readonly outcome: 'ok' } | RefusedLogin;
 
-export interface Attempt {
+export interface LoginAttempt {
   readonly user: string;
   readonly password: string;
   /** The client's host:port. */
@@ -107,7 +107,7 @@ export class PasswordChecks {
   }
 
   /** May reject with a PasswordsBusyError. */
-  async verify(attempt: Attempt): Promise<Verdict> {
+  async verify(attempt: LoginAttempt): Promise<PasswordVerdict> {
     const host = hostOf(attempt.address);
     const bytes = ATTEMPT_BYTES + 2 * (attempt.user.length + attempt.password.length);
     if (this.#heldBytes + bytes > HELD_BYTES_MAX && (this.#heldByHost.get(host) ?? 0) + bytes > SMALL_HOST_BYTES_MAX)
@@ -127,7 +127,7 @@ export class PasswordChecks {
     else this.#heldByHost.set(host, held);
   }
 
-  async #inTurn(attempt: Attempt, key: string): Promise<Verdict> {
+  async #inTurn(attempt: LoginAttempt, key: string): Promise<PasswordVerdict> {
     const digest = this.#digest(attempt.user, attempt.password);
     const last = this.#turns.get(key);
     const turn = last?.digest === digest ? last : new Turn(digest, last);
@@ -144,7 +144,7 @@ export class PasswordChecks {
     }
   }
 
-  async #judge({ user, password, address, isWanted }: Attempt, digest: string): Promise<Verdict> {
+  async #judge({ user, password, address, isWanted }: LoginAttempt, digest: string): Promise<PasswordVerdict> {
     const host = hostOf(address);
     let waitMs = 0;
     const isThrottled = (): boolean => {

@@ -5,7 +5,7 @@
  * would move the timestamp more than a second ahead of the clock.
  */
 import type { AuthConfig } from '../config/auth-settings.js';
-import type { Callers, Credentials } from './callers.js';
+import type { Callers, PresentedCredentials } from './callers.js';
 import { hostOf } from './password-checks.js';
 
 export interface RequestLimitsOptions {
@@ -78,7 +78,7 @@ export class RequestLimits {
    * If the rate limits allow the request, counts it and returns undefined. Otherwise returns the milliseconds until the caller may try
    * again. Pass the client's address as host:port.
    */
-  refuseFor(credentials: Credentials, address: string): number | undefined {
+  refuseFor(credentials: PresentedCredentials, address: string): number | undefined {
     if (this.isOff) return undefined;
     const nowMs = this.#nowMs();
     const host = hostOf(address);

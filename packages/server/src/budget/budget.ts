@@ -6,7 +6,7 @@ import { type Lobby, Seat } from './seat.js';
 import { Unread } from './unread.js';
 
 /** What a request shows of its sender. */
-export interface Sender {
+export interface RequestSender {
   /** The remote IP address. */
   readonly host: string;
   readonly authorization?: string | undefined;
@@ -19,7 +19,7 @@ export interface BudgetOptions {
   /** Milliseconds for which a message that has begun may make no progress. */
   readonly receiveTimeoutMs: number;
   /** Returns the user whom the credentials prove, `null` if they prove none, or undefined if no login is needed. */
-  readonly userOf?: ((sender: Sender) => string | null | undefined) | undefined;
+  readonly userOf?: ((sender: RequestSender) => string | null | undefined) | undefined;
   /** Limit for requests, streams and watches. Default: by the heap's size. */
   readonly bytesMax?: number | undefined;
   /** Limit for unread responses. Default: half of `bytesMax`. */
@@ -123,7 +123,7 @@ export class Budget implements Ledgers {
   }
 
   /** Decides whose share a request spends. A name counts only once it is proven, so nobody can spend the share of another. */
-  termsOf(sender: Sender): ClaimTerms {
+  termsOf(sender: RequestSender): ClaimTerms {
     const who = this.#whoIs(sender);
     const mayLogIn = who.isStranger && sender.authorization !== undefined;
     const identify = mayLogIn ? () => this.#whoIs(sender) : undefined;
@@ -160,7 +160,7 @@ export class Budget implements Ledgers {
     return reason;
   }
 
-  #whoIs(sender: Sender): Who {
+  #whoIs(sender: RequestSender): Who {
     const user = this.#options.userOf?.(sender);
     if (typeof user === 'string') return { name: `user ${user}`, isStranger: false, isUser: true };
     return { name: `${user === null ? 'stranger' : 'address'} ${sender.host}`, isStranger: user === null };

@@ -1,7 +1,7 @@
 /** The part of the budget that one request, stream or watch holds. Its transport reports what it keeps, and ends it when told to. */
 import { assert } from '@quorate/common/assert';
-import type { Hold, Holder, Pool, State, Who } from './pool.js';
-import type { Reader, Unread, Weight } from './unread.js';
+import type { Holder, HoldState, Pool, PoolHold, Who } from './pool.js';
+import type { ResponseReader, Unread, Weight } from './unread.js';
 
 /** Why a claim ends early: there is no room for it, its request has not arrived in time, or its response stays unread. */
 export type Cause = 'full' | 'late' | 'unread';
@@ -34,17 +34,17 @@ export interface ClaimTerms {
 /** Bytes per millisecond below which a message falls behind its deadline. */
 const RATE_MIN = 1;
 
-export class BudgetClaim implements Holder, Reader {
+export class BudgetClaim implements Holder, ResponseReader {
   /** Tells whether the response would be small, if it were built now. */
   isSmall: (() => boolean) | undefined = undefined;
   /** Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many. */
   isLive = false;
   readonly #claimant: BudgetClaimant;
   readonly #terms: ClaimTerms;
-  readonly #memory: Hold;
+  readonly #memory: PoolHold;
   #baseBytes: number;
-  #slot: Hold | undefined = undefined;
-  #state: State = 'working';
+  #slot: PoolHold | undefined = undefined;
+  #state: HoldState = 'working';
   /** The name under which the claim has unread bytes or waits for room. */
   #reader: string | undefined = undefined;
   #unreadBytes = 0;
@@ -132,7 +132,7 @@ export class BudgetClaim implements Holder, Reader {
   }
 
   /** Each entry into `waiting` starts the deadline of a message. */
-  enter(state: State): void {
+  enter(state: HoldState): void {
     this.#state = state;
     this.#earnedMs = 0;
     this.#show();

@@ -19,7 +19,7 @@ export interface Who {
  * - `standing`: lasts as long as the client likes, as a watch does. Such holds are the last resort, beginning with the newest.
  * - `working`: the member is at work, and will finish by itself. An eviction would free nothing.
  */
-export type State = 'waiting' | 'standing' | 'working';
+export type HoldState = 'waiting' | 'standing' | 'working';
 
 export interface Holder {
   /** Whether other holds would end with this one. It is then evicted only if it has stalled. */
@@ -72,12 +72,12 @@ class Account {
   }
 }
 
-export class Hold extends Link {
+export class PoolHold extends Link {
   readonly holder: Holder;
   /** Undefined after the release. */
   account: Account | undefined;
   amount = 0;
-  state: State = 'working';
+  state: HoldState = 'working';
   /** Time at which the hold last became `waiting`. */
   sinceMs = 0;
 
@@ -87,7 +87,7 @@ export class Hold extends Link {
     this.account = account;
   }
 
-  enter(state: State): void {
+  enter(state: HoldState): void {
     this.older.newer = this.newer;
     this.newer.older = this.older;
     this.state = state;
@@ -122,13 +122,13 @@ export class Pool {
   }
 
   /** Returns an empty hold. */
-  open(who: Who, holder: Holder): Hold {
+  open(who: Who, holder: Holder): PoolHold {
     const account = this.#accountOf(who, false);
     account.holds += 1;
-    return new Hold(holder, account);
+    return new PoolHold(holder, account);
   }
 
-  release(hold: Hold): void {
+  release(hold: PoolHold): void {
     if (hold.account === undefined) return;
     this.#add(hold, -hold.amount);
     hold.account.removeHold();
@@ -137,7 +137,7 @@ export class Pool {
   }
 
   /** Books the hold to another account. */
-  move(hold: Hold, who: Who, isForWatches = false): void {
+  move(hold: PoolHold, who: Who, isForWatches = false): void {
     const { amount, account } = hold;
     if (account === undefined || (account.who.name === who.name && account.isForWatches === isForWatches)) return;
     this.#add(hold, -amount);
@@ -149,19 +149,19 @@ export class Pool {
   }
 
   /** A stranger's hold stays where it is, because it must give way to a login. */
-  markForWatch(hold: Hold): void {
+  markForWatch(hold: PoolHold): void {
     if (hold.account?.who.isStranger === false) this.move(hold, hold.account.who, true);
   }
 
   /** Adds to the hold if that much is free, whoever asks. */
-  takeIfFree(hold: Hold, more: number): boolean {
+  takeIfFree(hold: PoolHold, more: number): boolean {
     const isFree = this.used + more <= this.limit;
     if (isFree) this.#add(hold, more);
     return isFree;
   }
 
   /** Sets the hold's amount. Returns the reason if there is no room. */
-  resize(hold: Hold, amount: number): string | undefined {
+  resize(hold: PoolHold, amount: number): string | undefined {
     const more = amount - hold.amount;
     if (more > 0 && !this.#fits(hold, more) && !this.#makeRoom(hold, more)) {
       this.refusals += 1;
@@ -174,7 +174,7 @@ export class Pool {
   }
 
   /** Moves a stranger's hold to its user, if the login has been verified by now. Returns whether it has. */
-  recheck(hold: Hold): boolean {
+  recheck(hold: PoolHold): boolean {
     if (hold.account?.who.isStranger !== true) return false;
     const who = hold.holder.identify();
     if (!who.isStranger) this.move(hold, who);
@@ -182,20 +182,20 @@ export class Pool {
   }
 
   /** Returns the holds that have been `waiting` since `timeMs` or longer. */
-  waitingSince(timeMs: number): readonly Hold[] {
-    const found: Hold[] = [];
+  waitingSince(timeMs: number): readonly PoolHold[] {
+    const found: PoolHold[] = [];
     for (const { waiting } of this.#accounts.values()) {
-      for (let hold = waiting.newer; hold instanceof Hold && hold.sinceMs <= timeMs; hold = hold.newer)
+      for (let hold = waiting.newer; hold instanceof PoolHold && hold.sinceMs <= timeMs; hold = hold.newer)
         found.push(hold);
     }
     return found;
   }
 
-  #fits(hold: Hold, more: number): boolean {
+  #fits(hold: PoolHold, more: number): boolean {
     return this.used + more <= this.limit && !this.#isCapped(hold, more);
   }
 
-  #isCapped({ account }: Hold, more: number): boolean {
+  #isCapped({ account }: PoolHold, more: number): boolean {
     return account?.who.isStranger === true && this.#usedByStrangers + more > this.#rules.strangersMax(this.limit);
   }
 
@@ -203,7 +203,7 @@ export class Pool {
     return this.#rules.refusal(isForStrangers ? this.#rules.strangersMax(this.limit) : this.limit, isForStrangers);
   }
 
-  #makeRoom(hold: Hold, more: number): boolean {
+  #makeRoom(hold: PoolHold, more: number): boolean {
     this.recheck(hold);
     const { account } = hold;
     if (account === undefined) return false;
@@ -258,7 +258,7 @@ export class Pool {
     return rivals.toSorted((one, other) => other.used - one.used);
   }
 
-  #add(hold: Hold, more: number): void {
+  #add(hold: PoolHold, more: number): void {
     const { account } = hold;
     if (account === undefined) return;
     hold.amount += more;
@@ -285,12 +285,12 @@ export class Pool {
   }
 }
 
-function assertMayEvict(asking: Account, victim: Hold, stalledMs: number): void {
+function assertMayEvict(asking: Account, victim: PoolHold, stalledMs: number): void {
   if (victim.account?.isForWatches !== true || asking.isForWatches) return;
   assert(victim.state === 'waiting' && victim.sinceMs <= stalledMs, '[G3] a request evicts only a stalled watch');
 }
 
-function firstOf(accounts: readonly Account[], find: (account: Account) => Hold | undefined): Hold | undefined {
+function firstOf(accounts: readonly Account[], find: (account: Account) => PoolHold | undefined): PoolHold | undefined {
   for (const account of accounts) {
     const found = find(account);
     if (found !== undefined) return found;
@@ -298,14 +298,14 @@ function firstOf(accounts: readonly Account[], find: (account: Account) => Hold 
   return undefined;
 }
 
-function stalledOf({ waiting }: Account, stalledMs: number, asking: Hold): Hold | undefined {
+function stalledOf({ waiting }: Account, stalledMs: number, asking: PoolHold): PoolHold | undefined {
   const oldest = waiting.newer === asking ? asking.newer : waiting.newer;
-  return oldest instanceof Hold && oldest.sinceMs <= stalledMs ? oldest : undefined;
+  return oldest instanceof PoolHold && oldest.sinceMs <= stalledMs ? oldest : undefined;
 }
 
-function evictableOf({ waiting, standing, who }: Account, asking: Hold): Hold | undefined {
-  const find = (ring: Link, step: keyof Link): Hold | undefined => {
-    for (let hold = ring[step]; hold instanceof Hold; hold = hold[step]) {
+function evictableOf({ waiting, standing, who }: Account, asking: PoolHold): PoolHold | undefined {
+  const find = (ring: Link, step: keyof Link): PoolHold | undefined => {
+    for (let hold = ring[step]; hold instanceof PoolHold; hold = hold[step]) {
       if (hold !== asking && !hold.holder.isShared) return hold;
     }
     return undefined;

@@ -3,7 +3,7 @@
  * that finds no free seat enters a small lobby for a few seconds, where it can probe, log in, or show whose share it belongs to.
  */
 import type { ClaimTerms } from './claim.js';
-import type { Hold, Holder, Pool, Who } from './pool.js';
+import type { Holder, Pool, PoolHold, Who } from './pool.js';
 
 const LOBBY_SEATS = 100;
 const LOBBY_MS = 3_000;
@@ -15,7 +15,7 @@ export class Seat implements Holder {
   readonly isShared = false;
   readonly #pool: Pool;
   readonly #lobby: Lobby;
-  readonly #hold: Hold;
+  readonly #hold: PoolHold;
   readonly #close: () => void;
   #who: Who;
   #identify: ClaimTerms['identify'];

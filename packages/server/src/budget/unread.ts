@@ -15,7 +15,7 @@ const LEEWAY: Readonly<Record<Weight, number>> = { small: 2, events: 1.5, any: 1
 const WEIGHTS = Object.keys(LEEWAY) as readonly Weight[];
 export const SMALL_BYTES: number = 16 * 1024;
 
-export interface Reader {
+export interface ResponseReader {
   weigh(): Weight;
   /** Must set the reader's backlog to 0. */
   drop(reason: string): void;
@@ -31,9 +31,9 @@ interface Account {
   bytes: number;
   /** The part of `bytes` in backlogs below LARGE_BYTES. */
   lesserBytes: number;
-  readonly backlogs: Map<Reader, Backlog>;
+  readonly backlogs: Map<ResponseReader, Backlog>;
   /** The lines that exist are not empty. */
-  readonly waiting: Map<Weight, Map<Reader, () => void>>;
+  readonly waiting: Map<Weight, Map<ResponseReader, () => void>>;
 }
 
 /** A response below this size is never dropped on arrival. Its request is charged about as much, which bounds their number. */
@@ -72,7 +72,7 @@ export class Unread {
     return 8 * this.used > this.#share;
   }
 
-  hasRoom(name: string, reader: Reader): boolean {
+  hasRoom(name: string, reader: ResponseReader): boolean {
     return this.#allows(name, 'any') || this.#allows(name, reader.weigh());
   }
 
@@ -81,7 +81,7 @@ export class Unread {
   }
 
   /** Calls `then` in a later turn, once the caller has room. Call this only if it has none now. */
-  wait(name: string, reader: Reader, then: () => void): void {
+  wait(name: string, reader: ResponseReader, then: () => void): void {
     const waiting = this.#accounts.get(name)?.waiting;
     const weight = reader.weigh();
     // A reader that waits already keeps its place.
@@ -89,12 +89,12 @@ export class Unread {
     waiting?.set(weight, (waiting.get(weight) ?? new Map()).set(reader, then));
   }
 
-  #leave(name: string, reader: Reader): void {
+  #leave(name: string, reader: ResponseReader): void {
     const waiting = this.#accounts.get(name)?.waiting;
     for (const [weight, line] of waiting ?? []) if (line.delete(reader) && line.size === 0) waiting?.delete(weight);
   }
 
-  set(name: string, reader: Reader, bytes: number): void {
+  set(name: string, reader: ResponseReader, bytes: number): void {
     const account = this.#accounts.get(name) ?? { bytes: 0, lesserBytes: 0, backlogs: new Map(), waiting: new Map() };
     const backlog = account.backlogs.get(reader) ?? { bytes: 0, movedMs: performance.now() };
     const more = bytes - backlog.bytes;
@@ -123,7 +123,7 @@ export class Unread {
     if (more < 0 && account.waiting.size > 0) this.#serveSoon();
   }
 
-  forget(name: string, reader: Reader): void {
+  forget(name: string, reader: ResponseReader): void {
     this.#leave(name, reader);
     this.set(name, reader, 0);
   }
@@ -139,7 +139,7 @@ export class Unread {
     this.#serve();
   }
 
-  #drop(reader: Reader): void {
+  #drop(reader: ResponseReader): void {
     this.evictions += 1;
     const reason = `too many unread responses: this member's heap allows ${this.limit} bytes for all callers`;
     this.#onDrop?.(reason);

@@ -5,7 +5,7 @@ import type { Dates } from '@quorate/store/write/revision-dates';
 
 export { AHEAD_MS_MAX };
 
-export type Moment =
+export type RevisionLookup =
   | { readonly revision: number }
   | {
       readonly error: 'no-dates' | 'compacted' | 'wrong-clock' | 'forced';
@@ -18,7 +18,7 @@ export function momentAt(
   { dates, revision: latest }: { readonly dates?: Dates | undefined; readonly revision: number },
   dateMs: number,
   forces: MemberStatus['forces'] = [],
-): Moment {
+): RevisionLookup {
   const earliestMs = dates?.earliestMs;
   if (dates === undefined || earliestMs === undefined) {
     const message =

@@ -58,13 +58,13 @@ export function lagOf(appliedIndex: number, views: readonly Pick<MemberStatus, '
   return Math.max(0, ...views.map(({ commitIndex }) => commitIndex - appliedIndex));
 }
 
-export type LogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
+export type MemberLogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
 
 /**
  * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be told. Terms come first, as
  * in an election: a deposed leader may have the longest log, full of entries that were never committed.
  */
-export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View | undefined {
+export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]): View | undefined {
   if (views.length > 1 && views.some(({ lastTerm }) => lastTerm === undefined)) return undefined;
   return views.toSorted(
     (left, right) =>
@@ -75,7 +75,7 @@ export function bestSurvivor<View extends LogEnd>(views: readonly View[]): View 
 }
 
 /** `refusing` names a member that responded with an error. */
-export function survivorRemark(best: LogEnd | undefined, refusing: string | undefined): string {
+export function survivorRemark(best: MemberLogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
     return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;
   }

@@ -14,13 +14,13 @@ import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import type { Traffic } from '../traffic/traffic.js';
 import { Admission } from './admission.js';
-import { audited, type Note, noting } from './audited.js';
+import { type AuditNote, audited, noting } from './audited.js';
 import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
-import { acceptsJson, ClusterCalls } from './cluster-calls.js';
-import { Health } from './health.js';
+import { acceptsJson, ClusterRoutes } from './cluster-calls.js';
+import { HealthChecks } from './health.js';
 import { KeyCalls } from './key-calls.js';
 import { Preconditions } from './preconditions.js';
-import { findPath, ROUTES, type Route } from './routes.js';
+import { findPath, type HttpRoute, ROUTES } from './routes.js';
 import { rotateTokenKey } from './token-key.js';
 import { top } from './top.js';
 
@@ -59,7 +59,7 @@ function pathOf(target: string): string {
 }
 
 /** The server's state until its member is open. 'no-cluster' means that the data directory does not belong to a cluster yet. */
-export type Phase = 'starting' | 'no-cluster';
+export type StartPhase = 'starting' | 'no-cluster';
 
 /** The identity that a member reports to others before it belongs to a cluster. */
 export interface Newcomer {
@@ -70,7 +70,7 @@ export interface Newcomer {
 }
 
 export class HttpApi implements RequestHandler {
-  readonly health: Health = new Health();
+  readonly health: HealthChecks = new HealthChecks();
   readonly admission: Admission;
   readonly #options: HttpApiOptions;
   readonly #onFault: (error: unknown) => void;
@@ -78,7 +78,7 @@ export class HttpApi implements RequestHandler {
   #reports: ServedDoor['reports'];
   /** The handlers that act as the member's owner. */
   #own: Handlers | undefined;
-  #phase: Phase = 'starting';
+  #phase: StartPhase = 'starting';
   #newcomer: Newcomer | undefined;
   #gate: CallerGate | undefined;
   #stopping = false;
@@ -117,9 +117,9 @@ export class HttpApi implements RequestHandler {
       });
     if (traffic) traffic.progress = reports?.progress;
     this.health.diskHang = () => reports?.diskHang;
-    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: Note): Handlers => ({
+    const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: AuditNote): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
-      cluster: new ClusterCalls({ kv, cluster, mayMonitor: () => mayMonitor(through) }, this.#onFault, founders),
+      cluster: new ClusterRoutes({ kv, cluster, mayMonitor: () => mayMonitor(through) }, this.#onFault, founders),
       rotateTokenKey: () => {
         noted?.({});
         return rotateTokenKey(through);
@@ -195,7 +195,7 @@ export class HttpApi implements RequestHandler {
       : refusal;
   }
 
-  #serve(request: HttpRequest, note?: Note): Answer {
+  #serve(request: HttpRequest, note?: AuditNote): Answer {
     const target = request.path;
     const mark = target.indexOf('?');
     const path = mark === -1 ? target : target.slice(0, mark);
@@ -219,11 +219,11 @@ export class HttpApi implements RequestHandler {
     // /metrics accepts any method, as etcd's does.
     const method = pattern === '/metrics' ? 'GET' : request.method;
     if (!methods.includes(method)) return wrongMethod(pattern, methods.join(', '));
-    return this.#dispatch(`${method} ${pattern}` as Route, request, segment, query, handlers);
+    return this.#dispatch(`${method} ${pattern}` as HttpRoute, request, segment, query, handlers);
   }
 
   #dispatch(
-    route: Route,
+    route: HttpRoute,
     request: HttpRequest,
     segment: string | undefined,
     query: string,
@@ -280,7 +280,7 @@ export class HttpApi implements RequestHandler {
     }
   }
 
-  #register(request: HttpRequest, cluster: ClusterCalls | undefined): Answer {
+  #register(request: HttpRequest, cluster: ClusterRoutes | undefined): Answer {
     if (cluster !== undefined) {
       const refusal = this.admission.refusal(request) ?? this.#refuseGrowth();
       if (refusal !== undefined) return acceptsJson(request) ? refusal : answers.REGISTRATION_FAILED;

@@ -20,7 +20,7 @@ const KEYS = '/key/';
 const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /** Receives the arguments of a change that a handler asks of the member. */
-export type Note = (change: object) => void;
+export type AuditNote = (change: object) => void;
 
 /** For each method that makes a change, a function that describes the change. Reads are undefined. */
 type Descriptions<Api> = {
@@ -56,7 +56,7 @@ export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
 };
 
 /** Returns the same APIs, which also pass each change to `note` before they make it. */
-export function noting(kv: Kv, cluster: Cluster, note: Note): readonly [Kv, Cluster] {
+export function noting(kv: Kv, cluster: Cluster, note: AuditNote): readonly [Kv, Cluster] {
   const wrap = <Api extends object>(api: Api, descriptions: Descriptions<Api>): Api => {
     type Method = (...given: readonly unknown[]) => object;
     const methods = Object.entries(descriptions as Record<string, Method | undefined>).map(([name, describe]) => [
@@ -76,7 +76,7 @@ export async function audited(
   audit: Audit,
   callers: Callers | undefined,
   request: HttpRequest,
-  serve: (note: Note) => Promise<HttpResponse> | HttpResponse,
+  serve: (note: AuditNote) => Promise<HttpResponse> | HttpResponse,
 ): Promise<HttpResponse> {
   const { method, peer, headers } = request;
   const who = whoOf(callers, { authorization: authorizationOf(headers), certificateName: peer?.certificateName });

@@ -18,7 +18,7 @@ import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import type { Admission } from './admission.js';
-import type { ClusterCalls } from './cluster-calls.js';
+import type { ClusterRoutes } from './cluster-calls.js';
 import type { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
@@ -42,7 +42,7 @@ function needOf(method: string, path: string): Need {
 /** The handlers of the routes that need a member. They act on behalf of one caller. */
 export interface Handlers {
   readonly keys: KeyCalls;
-  readonly cluster: ClusterCalls;
+  readonly cluster: ClusterRoutes;
   rotateTokenKey(): Promise<HttpResponse>;
   /** Returns the same handlers for one audited request. They pass each change to `note`. */
   noting(note: (change: object) => void): Handlers;

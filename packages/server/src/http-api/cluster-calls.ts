@@ -28,7 +28,7 @@ interface Caller extends Pick<Member, 'cluster' | 'kv'> {
   readonly mayMonitor: () => boolean;
 }
 
-export class ClusterCalls {
+export class ClusterRoutes {
   readonly #mayMonitor: () => boolean;
   readonly #cluster: Cluster;
   readonly #kv: Kv;

@@ -92,7 +92,7 @@ const READYZ_CHECKS: ReadonlyMap<string, Check> = new Map([
 ]);
 
 /** State of the server that the checks need. */
-export interface Life {
+export interface ServerCondition {
   readonly member: Member | undefined;
   readonly stopping: boolean;
 }
@@ -111,7 +111,7 @@ export interface HealthCounts {
   readonly failures: number;
 }
 
-export class Health {
+export class HealthChecks {
   #successes = 0;
   #failures = 0;
   /**
@@ -140,7 +140,7 @@ export class Health {
    * Answers `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health. Each
    * `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
    */
-  async health(life: Life, query: string): Promise<HttpResponse> {
+  async health(life: ServerCondition, query: string): Promise<HttpResponse> {
     const parameters = new URLSearchParams(query);
     const reason =
       this.misplaced ??
@@ -157,7 +157,7 @@ export class Health {
   }
 
   /** Serves `/livez` or one of its checks. Returns undefined for an unknown check. */
-  async livez(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
+  async livez(life: ServerCondition, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(LIVEZ_CHECKS, check);
     if (checks === undefined) return undefined;
     // A member that is still replaying its log counts as alive: a restart would not help.
@@ -165,7 +165,7 @@ export class Health {
   }
 
   /** Serves `/readyz` or one of its checks. Returns undefined for an unknown check. */
-  async readyz(life: Life, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
+  async readyz(life: ServerCondition, check: string | undefined, query: string): Promise<HttpResponse | undefined> {
     const checks = select(READYZ_CHECKS, check);
     if (checks === undefined) return undefined;
     if (life.stopping) return textError(503, '[-]running failed: this member is stopping');
@@ -204,7 +204,11 @@ function noCounts(type: CheckCounts['type'], name: string): CheckCounts {
   return { type, name, successes: 0, failures: 0, hasSucceeded: false };
 }
 
-async function healthReason(life: Life, serializable: boolean, excluded: readonly string[]): Promise<string> {
+async function healthReason(
+  life: ServerCondition,
+  serializable: boolean,
+  excluded: readonly string[],
+): Promise<string> {
   if (life.member === undefined) return 'RAFT NO LEADER';
   const before = alarmReason(life.member, excluded);
   if (before !== undefined) return before;

@@ -34,7 +34,7 @@ type NameOf<Row> = Row extends readonly [infer Method extends string, infer Path
   : never;
 
 /** The method and path of a route outside /key, such as `GET /hello`. */
-export type Route = Exclude<NameOf<(typeof ROUTES)[number]>, `${string} /key${string}`>;
+export type HttpRoute = Exclude<NameOf<(typeof ROUTES)[number]>, `${string} /key${string}`>;
 
 export interface FoundPath {
   /** The path as the table writes it. */

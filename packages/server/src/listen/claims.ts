@@ -95,7 +95,7 @@ class HttpClaim implements BudgetClaimant {
   }
 }
 
-export class Claims {
+export class HttpClaims {
   readonly budget: Budget;
   readonly #isMember: (request: HttpRequest) => boolean;
   /** The seats of the open TCP connections by their two ends, which is all that a TLS socket shows of the socket below it. */

@@ -28,7 +28,7 @@ export type Http2Listener = (socket: Socket, head: Buffer, onHttp: HttpHandler |
 const HEADER_BYTES_MAX = 16 * 1024;
 const HEADERS_TIMEOUT_MS = 10_000;
 
-export class Connections {
+export class HttpConnections {
   /** The node:http server. The owner must handle its `connection` event by calling serve(). */
   readonly server: Server;
   /** Number of open connections. */

@@ -3,18 +3,18 @@
  * one. Adding or removing a deadline allocates nothing, which makes this cheaper than one timer per deadline.
  */
 
-export interface Deadline {
+export interface ListedDeadline {
   expiresAtMs: number;
-  previous: Deadline | undefined;
-  next: Deadline | undefined;
+  previous: ListedDeadline | undefined;
+  next: ListedDeadline | undefined;
   expire(): void;
 }
 
 export class Deadlines {
   readonly #timeoutMs: number;
   readonly #nowMs: () => number;
-  #first: Deadline | undefined;
-  #last: Deadline | undefined;
+  #first: ListedDeadline | undefined;
+  #last: ListedDeadline | undefined;
   #timer: NodeJS.Timeout | undefined;
 
   constructor(timeoutMs: number, nowMs: () => number) {
@@ -22,7 +22,7 @@ export class Deadlines {
     this.#nowMs = nowMs;
   }
 
-  add(deadline: Deadline): void {
+  add(deadline: ListedDeadline): void {
     deadline.expiresAtMs = this.#nowMs() + this.#timeoutMs;
     deadline.previous = this.#last;
     deadline.next = undefined;
@@ -33,7 +33,7 @@ export class Deadlines {
   }
 
   /** Does nothing for a deadline that has expired or was removed. */
-  remove(deadline: Deadline): void {
+  remove(deadline: ListedDeadline): void {
     if (deadline.previous === undefined && this.#first !== deadline) return;
     if (deadline.previous === undefined) this.#first = deadline.next;
     else deadline.previous.next = deadline.next;

@@ -4,7 +4,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { turns } from '@quorate/grpc';
 import type { BudgetClaim } from '../budget/claim.js';
 import { claimOf, endCharged, onEviction } from './claims.js';
-import type { Deadline } from './deadlines.js';
+import type { ListedDeadline } from './deadlines.js';
 import { GatheredBytes } from './gathered-bytes.js';
 import { Peer } from './peer.js';
 import * as answers from './responses.js';
@@ -31,7 +31,7 @@ export interface ExchangeOwner {
   onEnd(exchange: Exchange, status: number, response?: HttpResponse): void;
 }
 
-export interface Exchange extends Deadline {
+export interface Exchange extends ListedDeadline {
   readonly method: string;
   readonly path: string;
   /** Whether the request changes data. */
@@ -48,8 +48,8 @@ export interface Exchange extends Deadline {
 /** Handles one request that node:http has parsed, and sends its response. */
 export class NodeExchange implements Exchange {
   expiresAtMs = 0;
-  previous: Deadline | undefined = undefined;
-  next: Deadline | undefined = undefined;
+  previous: ListedDeadline | undefined = undefined;
+  next: ListedDeadline | undefined = undefined;
   readonly startedAtMs: number = performance.now();
   request: HttpRequest | undefined = undefined;
   readonly method: string;

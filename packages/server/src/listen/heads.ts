@@ -7,7 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { BudgetClaim } from '../budget/claim.js';
-import { type Claims, fieldBytesOf } from './claims.js';
+import { fieldBytesOf, type HttpClaims } from './claims.js';
 import { busy } from './responses.js';
 
 type OnFields = (this: Parser, fields: readonly string[], url: string) => void;
@@ -24,7 +24,7 @@ const heads = new WeakMap<Socket, Head>();
 const wrapped = new WeakSet<Parser>();
 
 /** Call this once node:http serves the socket. `isBusy` tells whether a response is under way on it. */
-export function chargeHeads(socket: Socket, claims: Claims, isBusy: () => boolean): void {
+export function chargeHeads(socket: Socket, claims: HttpClaims, isBusy: () => boolean): void {
   const parser = parserOf(socket);
   const callback = parser?.constructor.kOnHeaders;
   if (parser === undefined || callback === undefined) return;
@@ -62,12 +62,12 @@ function parserOf(socket: Socket): Parser | undefined {
 
 class Head {
   readonly #socket: Socket;
-  readonly #claims: Claims;
+  readonly #claims: HttpClaims;
   readonly #isBusy: () => boolean;
   #claim: BudgetClaim | undefined;
   #bytes = 0;
 
-  constructor(socket: Socket, claims: Claims, isBusy: () => boolean) {
+  constructor(socket: Socket, claims: HttpClaims, isBusy: () => boolean) {
     this.#socket = socket;
     this.#claims = claims;
     this.#isBusy = isBusy;

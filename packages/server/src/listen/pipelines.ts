@@ -5,7 +5,7 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { BudgetClaim } from '../budget/claim.js';
-import { type Claims, headBytesOf, unreadBodyBytesMax } from './claims.js';
+import { type HttpClaims, headBytesOf, unreadBodyBytesMax } from './claims.js';
 import { LINGER_MS } from './exchange.js';
 import { dropLaterRequests } from './heads.js';
 
@@ -30,9 +30,9 @@ interface Pipeline {
 
 export class Pipelines {
   readonly #bySocket = new WeakMap<Socket, Pipeline>();
-  readonly #claims: Claims;
+  readonly #claims: HttpClaims;
 
-  constructor(claims: Claims) {
+  constructor(claims: HttpClaims) {
     this.#claims = claims;
   }
 

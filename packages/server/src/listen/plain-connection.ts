@@ -9,8 +9,8 @@ import { COSTS } from '../budget/budget.js';
 import type { BudgetClaim } from '../budget/claim.js';
 import { SLICE_BYTES, writeInSlices } from '../budget/slices.js';
 import onDemand from '../common/on-demand.cjs';
-import { type Claims, seatOf } from './claims.js';
-import type { Deadline } from './deadlines.js';
+import { type HttpClaims, seatOf } from './claims.js';
+import type { ListedDeadline } from './deadlines.js';
 import { ask, type Exchange, type ExchangeOwner } from './exchange.js';
 import { Peer } from './peer.js';
 import { type PlainFields, type PlainRequest, parsePlainRequest } from './plain-request.js';
@@ -18,7 +18,7 @@ import * as answers from './responses.js';
 import type { HttpResponse } from './types.js';
 
 export interface PlainConnectionOwner extends ExchangeOwner {
-  readonly claims: Claims;
+  readonly claims: HttpClaims;
   /** Idle timeout advertised in the Keep-Alive header, in milliseconds. */
   readonly keepAliveMs: number;
   /** Milliseconds until a connection without a request is closed. */
@@ -196,8 +196,8 @@ export class PlainConnection {
 
 class PlainExchange implements Exchange {
   expiresAtMs = 0;
-  previous: Deadline | undefined = undefined;
-  next: Deadline | undefined = undefined;
+  previous: ListedDeadline | undefined = undefined;
+  next: ListedDeadline | undefined = undefined;
   readonly startedAtMs: number = performance.now();
   readonly method: string;
   readonly path: string;

@@ -9,8 +9,8 @@ import { listenAtHost } from '@quorate/replica/machine';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { Budget } from '../budget/budget.js';
 import { type Address, parseAddress } from '../config/address.js';
-import { Claims } from './claims.js';
-import { Connections, type ConnectionsOwner, type Http2Listener } from './connections.js';
+import { HttpClaims } from './claims.js';
+import { type ConnectionsOwner, type Http2Listener, HttpConnections } from './connections.js';
 import { Deadlines } from './deadlines.js';
 import { EarlyAnswers, type ForeignListener, originForm } from './early-responses.js';
 import { type Exchange, NodeExchange } from './exchange.js';
@@ -109,7 +109,7 @@ export class HttpServer implements ConnectionsOwner {
   /** This limit and `requestsMax` may change while the server runs. */
   bodyBytesMax: number;
   /** @internal */
-  readonly claims: Claims;
+  readonly claims: HttpClaims;
   readonly requestTimeoutMs: number;
   readonly keepAliveMs: number;
   readonly idleMs: number;
@@ -118,7 +118,7 @@ export class HttpServer implements ConnectionsOwner {
   readonly #hosts: OwnHosts;
   readonly #earlyAnswers: EarlyAnswers;
   readonly #options: HttpServerOptions;
-  readonly #connections: Connections;
+  readonly #connections: HttpConnections;
   readonly #reads: Deadlines;
   readonly #writes: Deadlines;
   /** Listening sockets other than the first one, which the node:http server owns. */
@@ -134,7 +134,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#options = options;
     this.bodyBytesMax = options.bodyBytesMax;
     const { budget = new Budget({ ...options, receiveTimeoutMs: options.requestTimeoutMs }) } = options;
-    this.claims = new Claims(budget, options.isMember);
+    this.claims = new HttpClaims(budget, options.isMember);
     this.requestTimeoutMs = options.requestTimeoutMs;
     this.keepAliveMs = options.keepAliveMs ?? KEEP_ALIVE_MS;
     this.idleMs = this.keepAliveMs + KEEP_ALIVE_MARGIN_MS;
@@ -143,7 +143,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#earlyAnswers = new EarlyAnswers(origins, this.#hosts, options.onForeign);
     this.#reads = new Deadlines(options.requestTimeoutMs, monotonicMs);
     this.#writes = new Deadlines(Math.min(options.requestTimeoutMs, options.writeTimeoutMs), monotonicMs);
-    this.#connections = new Connections(this, options.http2);
+    this.#connections = new HttpConnections(this, options.http2);
     this.#connections.server.on('connection', (socket) => this.#greet(socket, this.#firstEntrance));
   }
 

@@ -8,11 +8,11 @@ import type { ConfigResult } from '../config/parse.js';
 import { type Config, LIVE_KEYS, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';
 
 /** The old and the new value of each changed setting, by its name. Null means that the setting is not set. */
-export type Changes = Readonly<Record<string, { readonly from: string | null; readonly to: string | null }>>;
+export type SettingChanges = Readonly<Record<string, { readonly from: string | null; readonly to: string | null }>>;
 
 export interface Reconfigurable {
   /** Throws without changing anything if it cannot use `config`. */
-  reconfigure(config: Config, changes: Changes): void;
+  reconfigure(config: Config, changes: SettingChanges): void;
 }
 
 export class LiveSettings {
@@ -97,7 +97,7 @@ function textOf(key: SettingKey, config: Config): string | null {
   return config[key] === undefined ? null : (settings[key] as Setting<unknown>).kind.format(config[key]);
 }
 
-function changesOf(before: Config, after: Config): Changes {
+function changesOf(before: Config, after: Config): SettingChanges {
   const all = LIVE_KEYS.map(
     (key) => [settings[key].name, { from: textOf(key, before), to: textOf(key, after) }] as const,
   );

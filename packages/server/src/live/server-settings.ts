@@ -6,7 +6,7 @@ import type { SwitchedAudit } from '../auth/switched-audit.js';
 import type { Config } from '../config/settings.js';
 import type { HttpServer } from '../listen/server.js';
 import type { Traffic } from '../traffic/traffic.js';
-import type { Changes, Reconfigurable } from './live-settings.js';
+import type { Reconfigurable, SettingChanges } from './live-settings.js';
 
 export interface LiveParts {
   readonly users: { readonly audit: SwitchedAudit; readonly requestLimits: RequestLimits };
@@ -40,7 +40,7 @@ export class ServerSettings implements Reconfigurable {
     this.#limitMember();
   }
 
-  reconfigure(config: Config, changes: Changes): void {
+  reconfigure(config: Config, changes: SettingChanges): void {
     const { users, traffic, http, limits, openAudit } = this.#parts;
     const entry = { user: undefined, address: '', call: 'Settings', about: changes, outcome: 'ok' };
     // The audit log comes first, because only its file can fail. The old and the new file both get the line.

@@ -3,7 +3,7 @@
  * name begins with `quorate_`.
  */
 import type { MemberMetrics, MemberStatus } from '@quorate/replica';
-import type { Health } from '../http-api/health.js';
+import type { HealthChecks } from '../http-api/health.js';
 import type { MetricRow, Sample } from './scraped.js';
 
 export interface MemberReading {
@@ -189,7 +189,7 @@ export function hexId(id: number): string {
   return id.toString(16);
 }
 
-export const HEALTH_ROWS: readonly MetricRow<Health>[] = [
+export const HEALTH_ROWS: readonly MetricRow<HealthChecks>[] = [
   ['etcd_server_health_success', 'counter', 'Healthy responses to /health.', ({ counts }) => counts.successes],
   ['etcd_server_health_failures', 'counter', 'Unhealthy responses to /health.', ({ counts }) => counts.failures],
   [

@@ -7,7 +7,7 @@ import type { RequestLimits } from '../auth/request-limits.js';
 import type { Budget } from '../budget/budget.js';
 import onDemand from '../common/on-demand.cjs';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION, QUORATE_VERSION } from '../common/version.js';
-import type { Health } from '../http-api/health.js';
+import type { HealthChecks } from '../http-api/health.js';
 import { AUDIT_ROWS } from './audit.js';
 import { BACKUP_ROWS } from './backup.js';
 import { BUDGET_ROWS } from './budget.js';
@@ -131,7 +131,7 @@ export class Metrics {
     this.#metrics.push(...metricsOf(RUNTIME_ROWS, () => reader));
   }
 
-  addHealth(health: Health): void {
+  addHealth(health: HealthChecks): void {
     this.#metrics.push(...metricsOf(HEALTH_ROWS, () => health));
   }
 

@@ -33,7 +33,7 @@ const HEAP_SIGN = 0.8;
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
-export interface WatchOptions {
+export interface MemberWatchOptions {
   readonly electionMs: number;
   /** The host:port at which the other members reach this member's Raft transport. */
   readonly peerAddress: string;
@@ -61,9 +61,9 @@ interface Silence {
 export class MemberWatch {
   readonly #member: Member;
   readonly #log: Log;
-  readonly #options: WatchOptions;
+  readonly #options: MemberWatchOptions;
   readonly #nowMs: () => number;
-  readonly #ask: NonNullable<WatchOptions['ask']>;
+  readonly #ask: NonNullable<MemberWatchOptions['ask']>;
   /** Last activity of each follower, by id. Empty unless this member is the leader. */
   readonly #followers = new Map<number, Silence>();
   #last: Sight | undefined;
@@ -72,7 +72,7 @@ export class MemberWatch {
   #complainedAtMs = -Infinity;
   #addresses: ReadonlyMap<number, string> = new Map();
 
-  constructor(member: Member, log: Log, options: WatchOptions) {
+  constructor(member: Member, log: Log, options: MemberWatchOptions) {
     this.#member = member;
     this.#log = log;
     this.#options = options;
@@ -217,7 +217,7 @@ function meanMs(before: HistogramSnapshot, after: HistogramSnapshot): number | u
 }
 
 /** Checks the member now and every LOOK_EVERY_MS until it stops. */
-export function watchOver(member: Member, log: Log, options: WatchOptions): void {
+export function watchOver(member: Member, log: Log, options: MemberWatchOptions): void {
   const watch = new MemberWatch(member, log, options);
   watch.look();
   const timer = setInterval(() => watch.look(), LOOK_EVERY_MS).unref();

@@ -5,7 +5,7 @@
 import type { Member, ServedDoor } from '@quorate/replica';
 import type { TraceEventName } from '@quorate/replica/machine';
 import { type SecondCluster, secondCluster } from '@quorate/replica/starting';
-import type { Health } from '../http-api/health.js';
+import type { HealthChecks } from '../http-api/health.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { GivingWay } from './giving-way.js';
 import type { Log } from './log.js';
@@ -23,7 +23,7 @@ export interface SecondClusterWatchOptions {
   /** Returns true while the other members would refuse a status request, because this member has no credentials. */
   readonly isShutOut: () => boolean;
   readonly log: Log;
-  readonly health: Pick<Health, 'misplaced'>;
+  readonly health: Pick<HealthChecks, 'misplaced'>;
 }
 
 /** Milliseconds between two rounds. A member that is alone is the likeliest to be a second cluster, so it looks more often. */

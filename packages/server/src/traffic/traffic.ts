@@ -5,7 +5,7 @@
  * comparisons while nobody measures.
  */
 import type { Phases, ReportRequest, Reports, RequestKind, ServerReport } from '@quorate/replica/serving';
-import { type Callers, type Credentials, textOf } from '../auth/callers.js';
+import { type Callers, type PresentedCredentials, textOf } from '../auth/callers.js';
 import type { Config } from '../config/settings.js';
 import { Measurements } from './measurements.js';
 import { type SlowEntry, type SlowLog, SlowRequests } from './slow-requests.js';
@@ -13,7 +13,7 @@ import { type SlowEntry, type SlowLog, SlowRequests } from './slow-requests.js';
 /** Keys and user names are cut to this many bytes. */
 export const NAME_BYTES_MAX = 128;
 
-export interface Sender extends Credentials {
+export interface TrafficSource extends PresentedCredentials {
   /** host:port of the client. */
   readonly address: string;
 }
@@ -23,7 +23,7 @@ export interface EndedRequest {
   readonly method: string;
   /** Undefined for a call that waits by design, such as Lock. Such a call is never slow, and its time does not count as load. */
   readonly kind: RequestKind | undefined;
-  readonly sender: Sender;
+  readonly sender: TrafficSource;
   /** The start of the first key, with one char for each byte. */
   readonly key: string | undefined;
   readonly outcome: string;
@@ -88,7 +88,7 @@ export class Traffic {
   }
 
   /** Returns the caller's name in a measurement. The name has no port, so that all connections of a client count together. */
-  callerOf(sender: Sender): string {
+  callerOf(sender: TrafficSource): string {
     const host = sender.address.slice(0, sender.address.lastIndexOf(':'));
     const user = this.#userOf(sender);
     return user === undefined ? host : `${host} ${user}`;
@@ -102,7 +102,7 @@ export class Traffic {
   }
 
   /** Returns only verified names, because a name that a caller merely claims may be a password in the wrong field. */
-  #userOf(sender: Sender): string | undefined {
+  #userOf(sender: TrafficSource): string | undefined {
     const caller = this.#callers.isNeeded ? this.#callers.identify(sender, sender.address) : undefined;
     return typeof caller === 'object' ? caller.user.slice(0, NAME_BYTES_MAX) : undefined;
   }

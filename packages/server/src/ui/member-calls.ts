@@ -7,19 +7,19 @@
 import type { IncomingMessage } from 'node:http';
 import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
 import { type ClientGate, inDoubt, settler } from '@quorate/replica/serving';
-import type { Session } from '@quorate/ui/protocol/session';
+import type { PageSession } from '@quorate/ui/protocol/session';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import { hostOf } from '../auth/password-checks.js';
 import type { RequestLimits } from '../auth/request-limits.js';
-import type { AnyTable, Call } from './common/call.js';
+import type { AnyTable, PageCall } from './common/call.js';
 import { CallError, callErrorOf } from './common/errors.js';
 import { contextOf } from './guards/context.js';
 import { type DoorRules, PageDoor } from './guards/page-door.js';
-import { Queue, Slots } from './guards/slots.js';
+import { FairQueue, Slots } from './guards/slots.js';
 import { Trail } from './guards/trail.js';
 import { Visitor } from './guards/visitor.js';
-import type { Body, Exchange } from './http/exchange.js';
+import type { BodyParser, PageExchange } from './http/exchange.js';
 import { BODY_BYTES_MAX, execute } from './http/handler.js';
 import { catchUp, type SessionContext } from './session.js';
 import { CALLS } from './tables.js';
@@ -29,7 +29,7 @@ const OPEN_BODY_BYTES_MAX = 8 * 1024;
 const DENIED: ReadonlySet<number> = new Set([401, 403]);
 
 /** The host's decision about one request. */
-export interface Access {
+export interface AccessDecision {
   /** A sentence that says why writes are refused. Undefined allows them. */
   readonly readOnlyReason: string | undefined;
   /** Whether the visitor has every permission without a login. */
@@ -41,39 +41,39 @@ export interface MemberCallsOptions {
   readonly member: () => Pick<Member, 'door' | 'cluster'> | undefined;
   readonly callers: Callers;
   /** May throw a CallError to refuse the request. */
-  readonly access: (incoming: IncomingMessage) => Access | Promise<Access>;
+  readonly access: (incoming: IncomingMessage) => AccessDecision | Promise<AccessDecision>;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
-  readonly environment?: Session['environment'] | undefined;
+  readonly environment?: PageSession['environment'] | undefined;
   /** Calls besides those of every member. */
   readonly calls?: AnyTable | undefined;
 }
 
 /** One call in progress. */
 interface Visit {
-  readonly call: Call<unknown, unknown, SessionContext>;
-  readonly exchange: Exchange;
+  readonly call: PageCall<unknown, unknown, SessionContext>;
+  readonly exchange: PageExchange;
   readonly visitor: Visitor;
-  readonly access: Access;
+  readonly access: AccessDecision;
   readonly trail: Trail | undefined;
 }
 
 export class MemberCalls {
   readonly #options: MemberCallsOptions;
   readonly #calls: typeof CALLS;
-  readonly #slots: Readonly<Record<Call['kind'], Slots>> = {
+  readonly #slots: Readonly<Record<PageCall['kind'], Slots>> = {
     read: new Slots('reads', 32, 128),
     write: new Slots('writes', 8, 16),
     stream: new Slots('streams', 16, 64),
   };
-  readonly #lines = { slow: new Queue(), read: new Queue(), write: new Queue() };
+  readonly #lines = { slow: new FairQueue(), read: new FairQueue(), write: new FairQueue() };
 
   constructor(options: MemberCallsOptions) {
     this.#options = options;
     this.#calls = new Map([...CALLS, ...Object.entries(options.calls ?? {})]);
   }
 
-  readonly respond = async (name: string, exchange: Exchange): Promise<void> => {
+  readonly respond = async (name: string, exchange: PageExchange): Promise<void> => {
     const { callers, audit } = this.#options;
     const access = await this.#options.access(exchange.incoming);
     const call = this.#calls.get(name);
@@ -106,7 +106,7 @@ export class MemberCalls {
     if (!visitor.identify(door) && visitor.hasCredentials && door.hasLeader()) await catchUp(door);
     const isKnown = visitor.identify(door);
     if (visit.trail !== undefined) visit.trail.user = visitor.user;
-    const run = (body: Body): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
+    const run = (body: BodyParser): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
     // A call without a login takes no slot, so that strangers cannot use them up.
     if (call.needs === 'nobody') return await run(await exchange.body(OPEN_BODY_BYTES_MAX));
     if (!isKnown) throw visitor.refusal;
@@ -122,7 +122,7 @@ export class MemberCalls {
 
   async #run(
     { call, exchange, visitor, access, trail }: Visit,
-    body: Body,
+    body: BodyParser,
     member: Pick<Member, 'cluster'> & { readonly door: ServedDoor; readonly gate: ClientGate },
   ): Promise<void> {
     const { callers, environment } = this.#options;
@@ -176,7 +176,7 @@ export class MemberCalls {
     }
   }
 
-  #lineOf({ kind, isSlow, usesRecords }: Visit['call']): Queue | undefined {
+  #lineOf({ kind, isSlow, usesRecords }: Visit['call']): FairQueue | undefined {
     if (isSlow === true) return this.#lines.slow;
     return usesRecords === true && kind !== 'stream' ? this.#lines[kind] : undefined;
   }

@@ -2,14 +2,14 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Member } from '@quorate/replica';
-import type { Session } from '@quorate/ui/protocol/session';
+import type { PageSession } from '@quorate/ui/protocol/session';
 import { CALLER_DEFAULTS, Callers } from '../auth/callers.js';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { formatAddress, isLoopback } from '../config/address.js';
 import { hostOf, OwnHosts } from '../listen/own-hosts.js';
 import { CallError } from './common/errors.js';
 import { PageHandler, type Responder } from './http/handler.js';
-import { type Access, MemberCalls } from './member-calls.js';
+import { type AccessDecision, MemberCalls } from './member-calls.js';
 import type { PageOptions } from './mount-options.js';
 import { Relay } from './relay.js';
 
@@ -30,7 +30,7 @@ interface Shared {
 export type PageStore = Pick<Member, 'door' | 'cluster'> | Shared;
 
 /** Decides on a request. `hasUsers` says whether the visitor's own login can protect the store. */
-type Judge = (incoming: IncomingMessage, hasUsers: boolean) => Promise<Access>;
+type Judge = (incoming: IncomingMessage, hasUsers: boolean) => Promise<AccessDecision>;
 
 export class MountedPage<Request> {
   readonly #handler: PageHandler;
@@ -39,7 +39,7 @@ export class MountedPage<Request> {
   constructor(store: PageStore, options: PageOptions<Request>, onFault: (error: unknown) => void) {
     const { authorize, readOnly, name, color = 'blue', frameAncestors, hosts } = options;
     const readOnlyReason = readOnly === true ? BY_APPLICATION : undefined;
-    const access = async (incoming: IncomingMessage, hasUsers: boolean): Promise<Access> => {
+    const access = async (incoming: IncomingMessage, hasUsers: boolean): Promise<AccessDecision> => {
       if (authorize !== undefined) {
         const result = await authorize(this.#requests.get(incoming) as Request);
         if (result !== true && result !== 'read-only') throw REFUSED;
@@ -76,19 +76,19 @@ export class MountedPage<Request> {
   }
 }
 
-function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: Session['environment']): Responder {
+function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: PageSession['environment']): Responder {
   const { door } = member;
   const callers = new Callers(
     () => door.rights(),
     CALLER_DEFAULTS,
     () => door.header.clusterId,
   );
-  const access = (incoming: IncomingMessage): Promise<Access> => judge(incoming, callers.isNeeded);
+  const access = (incoming: IncomingMessage): Promise<AccessDecision> => judge(incoming, callers.isNeeded);
   return new MemberCalls({ member: () => member, callers, access, environment }).respond;
 }
 
 /** The host takes every call at its socket for the owner's, so the directory's users admit nobody here. */
-function relayed(store: Shared, judge: Judge, environment: Session['environment']): Responder {
+function relayed(store: Shared, judge: Judge, environment: PageSession['environment']): Responder {
   const relay = new Relay({ endpoints: () => [store[SOCKET_ENDPOINT] ?? []].flat(), environment });
   return async (name, exchange) => {
     const { readOnlyReason } = await judge(exchange.incoming, false);

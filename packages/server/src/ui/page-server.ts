@@ -7,7 +7,7 @@
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import type { AddressInfo } from 'node:net';
-import type { Session } from '@quorate/ui/protocol/session';
+import type { PageSession } from '@quorate/ui/protocol/session';
 import onDemand from '../common/on-demand.cjs';
 import { QUORATE_VERSION } from '../common/version.js';
 import { type AnyTable, type BareContext, read } from './common/call.js';
@@ -64,7 +64,7 @@ export async function startPageServer(options: PageServerOptions): Promise<PageS
   };
 }
 
-function playgroundSession([address]: readonly string[]): Session {
+function playgroundSession([address]: readonly string[]): PageSession {
   return {
     version: QUORATE_VERSION,
     ...(address !== undefined && { endpoint: `http://${address}` }),

@@ -7,12 +7,12 @@
 import type { IncomingMessage } from 'node:http';
 import { linked } from '@quorate/api';
 import type { ErrorBody } from '@quorate/ui/protocol/common';
-import type { Session } from '@quorate/ui/protocol/session';
+import type { PageSession } from '@quorate/ui/protocol/session';
 import { socketPathIn } from '../common/shared-socket.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import type { CallSecurity } from '../tls/call-security.js';
 import { CallError } from './common/errors.js';
-import type { Exchange } from './http/exchange.js';
+import type { PageExchange } from './http/exchange.js';
 import { BODY_BYTES_MAX } from './http/handler.js';
 import { CALLS } from './tables.js';
 
@@ -31,7 +31,7 @@ export interface RelayOptions {
   /** The user as whom every visitor acts. Without it, visitors log in themselves. */
   readonly credentials?: { readonly user: string; readonly password: string } | undefined;
   readonly isReadOnly?: boolean | undefined;
-  readonly environment?: Session['environment'] | undefined;
+  readonly environment?: PageSession['environment'] | undefined;
 }
 
 interface Request {
@@ -65,7 +65,7 @@ export class Relay {
   /** `readOnlyReason` refuses the writes of this visitor. */
   readonly respond = async (
     name: string,
-    exchange: Exchange,
+    exchange: PageExchange,
     readOnlyReason: string | undefined = this.#readOnlyReason,
   ): Promise<void> => {
     if (!/^[a-z][a-z\d/-]{0,99}$/i.test(name)) throw new CallError(404, 'unknown-call', 'there is no such call');
@@ -86,10 +86,10 @@ export class Relay {
     signal: AbortSignal,
     authorization?: string,
     readOnlyReason: string | undefined = this.#readOnlyReason,
-  ): Promise<Session> {
+  ): Promise<PageSession> {
     const { security, environment } = this.#options;
     const { address, value } = await this.#call({ name: 'session', body: {}, signal, authorization });
-    const session = value as Session;
+    const session = value as PageSession;
     const isOwn = this.#credentials !== undefined && session.user !== undefined;
     return {
       ...session,
@@ -110,7 +110,7 @@ export class Relay {
       throw error;
     });
     // A user's name has priority over a client certificate, as for the other commands.
-    const session = request.name === 'session' ? (reply?.value as Session | undefined) : undefined;
+    const session = request.name === 'session' ? (reply?.value as PageSession | undefined) : undefined;
     if (reply !== undefined && (session?.isAuthEnabled !== true || session.loginBy === 'password')) return reply;
     this.#login ??= this.#logIn().finally(() => (this.#login = undefined));
     await this.#login;

@@ -2,11 +2,11 @@
 import type { Member } from '@quorate/replica';
 import { ownerDoor } from '@quorate/replica/serving';
 import type { SampleCalls } from '@quorate/ui/protocol/session';
-import { type Table, write } from './common/call.js';
+import { type PageCallTable, write } from './common/call.js';
 import { DoorStore } from './guards/context.js';
 
 /** The sample's workers outlive the call, so they use the owner's door until the member stops. Only root may start them. */
-export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): Table<SampleCalls> {
+export function sampleCalls(member: () => Pick<Member, 'door'> | undefined): PageCallTable<SampleCalls> {
   const start = async (): Promise<Record<string, never>> => {
     const { startSample } = await import('./work/sample.js');
     const { door } = member() as Member;

@@ -2,20 +2,20 @@
 import type { ServedDoor } from '@quorate/replica';
 import { settler } from '@quorate/replica/serving';
 import { ROOT } from '@quorate/store';
-import type { Session, SessionCalls } from '@quorate/ui/protocol/session';
+import type { PageSession, SessionCalls } from '@quorate/ui/protocol/session';
 import { type Callers, nameOf } from '../auth/callers.js';
 import { QUORATE_VERSION } from '../common/version.js';
 import { checks } from './common/arguments.js';
-import { type CallContext, read, type Table } from './common/call.js';
+import { type PageCallContext, type PageCallTable, read } from './common/call.js';
 import { CallError, invalid } from './common/errors.js';
 import type { Trail } from './guards/trail.js';
 import type { Visitor } from './guards/visitor.js';
 
-export interface SessionContext extends CallContext {
+export interface SessionContext extends PageCallContext {
   readonly visitor: Visitor;
   readonly callers: Callers;
   readonly trail: Trail | undefined;
-  readonly facts: Pick<Session, 'environment' | 'readOnlyReason' | 'offersSample'>;
+  readonly facts: Pick<PageSession, 'environment' | 'readOnlyReason' | 'offersSample'>;
 }
 
 const FOR_ANYBODY = { needs: 'nobody', purpose: 'status' } as const;
@@ -26,7 +26,7 @@ function secret(name: string, value: unknown): string {
   throw invalid(`${name} is no string`);
 }
 
-export const SESSION_CALLS: Table<SessionCalls, SessionContext> = {
+export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {
   session: read({}, (_, context: SessionContext) => sessionOf(context), FOR_ANYBODY),
   login: read({ name: checks.name, password: secret }, logIn, FOR_ANYBODY),
   logout: read(
@@ -42,7 +42,7 @@ export const SESSION_CALLS: Table<SessionCalls, SessionContext> = {
   ),
 };
 
-function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: SessionContext): Session {
+function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: SessionContext): PageSession {
   const isLoginNeeded = door.refusalOf({ kind: 'user' }) !== undefined;
   const user = isLoginNeeded ? undefined : visitor.user;
   const loginBy = visitor.credentials.authorization === undefined ? 'certificate' : 'password';

@@ -10,10 +10,10 @@ import {
   bytes,
   call,
   doorWith,
-  type EtcdOptions,
   JsonStream,
   postJson,
   runEtcd,
+  type TestEtcdOptions,
   until,
   Watching,
 } from '@quorate/testkit/servers/server';
@@ -28,7 +28,7 @@ const frame = (type: number, length: number): Buffer =>
     Buffer.alloc(length),
   ]);
 
-async function scene(t: TestContext, budget: EtcdOptions['budget']) {
+async function scene(t: TestContext, budget: TestEtcdOptions['budget']) {
   const server = await runEtcd(t, { budget: { bytesMax: 1024 * KIB, ...budget } });
   return { server, tokens: await guard(server) };
 }

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Budget, bytesOfHeap } from '../../src/budget/budget.js';
 import { BudgetClaim } from '../../src/budget/claim.js';
-import { type Hold, Pool, STALLED_MS, type State, type Who } from '../../src/budget/pool.js';
+import { type HoldState, Pool, type PoolHold, STALLED_MS, type Who } from '../../src/budget/pool.js';
 
 /** Suffix of a name that asks for a watch. */
 const WATCH = ' watches';
@@ -13,27 +13,27 @@ const refusal = (limit: number): string => `allows ${limit}`;
 
 function scene(headroom = 0) {
   const pool = new Pool(100, { headroom, strangersMax: () => 20, refusal });
-  const evicted: Hold[] = [];
+  const evicted: PoolHold[] = [];
   /** Returns the hold, or the refusal. */
   const take = (
     name: string,
     amount: number,
-    state: State = 'standing',
+    state: HoldState = 'standing',
     verified = (): string => name,
-  ): Hold | string => {
+  ): PoolHold | string => {
     const evict = (): void => {
       evicted.push(hold);
       pool.release(hold);
     };
-    const hold: Hold = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
+    const hold: PoolHold = pool.open(whoIs(name), { isShared: false, identify: () => whoIs(verified()), evict });
     if (name.endsWith(WATCH)) pool.markForWatch(hold);
     const reason = pool.resize(hold, amount);
     if (reason === undefined) hold.enter(state);
     else pool.release(hold);
     return reason ?? hold;
   };
-  const fill = (name: string, state?: State): Hold[] => {
-    const holds: Hold[] = [];
+  const fill = (name: string, state?: HoldState): PoolHold[] => {
+    const holds: PoolHold[] = [];
     for (let hold = take(name, 10, state); typeof hold !== 'string'; hold = take(name, 10, state)) holds.push(hold);
     return holds;
   };
@@ -42,7 +42,7 @@ function scene(headroom = 0) {
 
 test('[G1] a hold that is moved and released twice gives its room back once', () => {
   const { pool, take } = scene();
-  const hold = take('a', 30) as Hold;
+  const hold = take('a', 30) as PoolHold;
   take('b', 10);
   pool.move(hold, whoIs('b'));
   assert.equal(pool.used, 40);
@@ -69,7 +69,7 @@ test('[G2] a small caller fits into the headroom, even if nothing can be evicted
 
 test('a stalled request gives way before the headroom is used, also to its own caller', () => {
   const { evicted, fill, take, pool } = scene(1 / 4);
-  const [first, second] = fill('anna', 'waiting') as [Hold, Hold];
+  const [first, second] = fill('anna', 'waiting') as [PoolHold, PoolHold];
   for (const hold of [first, second]) hold.sinceMs -= STALLED_MS;
   take('bert', 10);
   take('anna', 10);
@@ -87,7 +87,7 @@ test('strangers have a small share together, in which the oldest gives way', () 
 test('a stranger whose password has been verified is moved instead of evicted', () => {
   const { evicted, take } = scene();
   let name = '?a';
-  const stream = take('?a', 20, 'standing', () => name) as Hold;
+  const stream = take('?a', 20, 'standing', () => name) as PoolHold;
   name = 'anna';
   take('?a', 20);
   assert.deepEqual([evicted, stream.account?.who.name], [[], 'anna']);

@@ -13,9 +13,9 @@ import { TestCa } from '@quorate/testkit';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import {
   doorWith,
-  type EtcdOptions,
   type RunningEtcd,
   runEtcd,
+  type TestEtcdOptions,
   until,
   Watching,
 } from '@quorate/testkit/servers/server';
@@ -92,7 +92,7 @@ interface Scene {
   readonly send: (bytes: Uint8Array, mark?: Buffer | string) => Promise<Socket>;
 }
 
-async function scene(t: TestContext, options: EtcdOptions = {}, isSecure = false): Promise<Scene> {
+async function scene(t: TestContext, options: TestEtcdOptions = {}, isSecure = false): Promise<Scene> {
   const sockets: Socket[] = [];
   t.after(() => {
     for (const socket of sockets) socket.destroy();
@@ -217,7 +217,7 @@ test('the charges cover short responses that stay unread, and a caller without r
 /** Runs a member whose writes wait in `held`. */
 async function withHeldWrites(t: TestContext, bytesMax: number) {
   const held: Parameters<RunningEtcd['member']['door']['execute']>[1][] = [];
-  const door: EtcdOptions['door'] = (real) => doorWith(real, { execute: (_, done) => void held.push(done) });
+  const door: TestEtcdOptions['door'] = (real) => doorWith(real, { execute: (_, done) => void held.push(done) });
   return { ...(await scene(t, { door, budget: { bytesMax } })), held };
 }
 

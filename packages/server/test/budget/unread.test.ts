@@ -5,12 +5,12 @@ import { test } from 'node:test';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { runEtcd, until } from '@quorate/testkit/servers/server';
 import { STALLED_MS } from '../../src/budget/pool.js';
-import { type Reader, Unread } from '../../src/budget/unread.js';
+import { type ResponseReader, Unread } from '../../src/budget/unread.js';
 
 const KIB = 1024;
 
 function respond(unread: Unread, name: string, bytes: number): void {
-  const reader: Reader = { weigh: () => 'any', drop: () => unread.forget(name, reader) };
+  const reader: ResponseReader = { weigh: () => 'any', drop: () => unread.forget(name, reader) };
   unread.set(name, reader, bytes);
 }
 

@@ -9,8 +9,8 @@ import { bytes, call, doorWith, type RunningEtcd, runEtcd, until } from '@quorat
 import { RawConnection } from '@quorate/testkit/servers/sockets';
 import { Budget } from '../../src/budget/budget.js';
 import { SortedLists } from '../../src/etcd/common/sorted-lists.js';
-import { Health } from '../../src/http-api/health.js';
-import { Claims } from '../../src/listen/claims.js';
+import { HealthChecks } from '../../src/http-api/health.js';
+import { HttpClaims } from '../../src/listen/claims.js';
 import { PageHandler } from '../../src/ui/http/handler.js';
 import { listen } from '../ui/support.js';
 
@@ -259,7 +259,7 @@ test('the oldest probe stops waiting for the leader when too many wait', async (
   let answer: ((value: undefined) => void) | undefined;
   const read = new Promise<undefined>((resolve) => (answer = resolve));
   const stalled = { ...member, kv: { ...member.kv, get: () => read } };
-  const health = new Health();
+  const health = new HealthChecks();
   const life = { member: stalled, stopping: false };
   const probes = Array.from({ length: 513 }, () => health.readyz(life, 'linearizable_read', ''));
   assert.match((await probes[0])?.body ?? '', /too many probes/);
@@ -269,7 +269,7 @@ test('the oldest probe stops waiting for the leader when too many wait', async (
 
 test('a call of the web page stays charged after its visitor has left, until it has settled', async (t) => {
   const budget = new Budget({ requestsMax: 10, connectionsMax: 10, receiveTimeoutMs: 10_000 });
-  const claims = new Claims(budget);
+  const claims = new HttpClaims(budget);
   let settle: (() => void) | undefined;
   const handler = new PageHandler({
     responder: async (_name, exchange) => {

@@ -10,7 +10,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { promisify } from 'node:util';
 import type { ClientStore } from '@quorate/client';
-import { type Issued, waitUntil } from '@quorate/testkit';
+import { type IssuedFiles, waitUntil } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { Etcd3 } from 'etcd3';
@@ -59,7 +59,7 @@ async function program(t: TestContext, language: Language, caFile: string): Prom
 
 interface Login {
   readonly endpoint: string;
-  readonly certificate?: Issued;
+  readonly certificate?: IssuedFiles;
   /** Password of the user `worker`. */
   readonly password?: string;
 }

@@ -15,7 +15,7 @@ import { EtcdServers, QUORATE_ETCD } from '@quorate/testkit';
 import { newEtcdTool } from '@quorate/testkit/common/new-etcd';
 import { optionalTool } from '@quorate/testkit/common/tools';
 import { PASSWORD, startWithCertificates, startWithPasswords } from '@quorate/testkit/servers/guarded-server';
-import { ROWS, type Row } from '@quorate/testkit/servers/permission-table';
+import { type PermissionRow, ROWS } from '@quorate/testkit/servers/permission-table';
 import { Etcd3 } from 'etcd3';
 
 function etcdctl(address: string, line: string): string {
@@ -96,7 +96,7 @@ describe('with passwords', () => {
   });
 });
 
-function isKnownDifference({ method }: Row, ours: string, etcds: string): boolean {
+function isKnownDifference({ method }: PermissionRow, ours: string, etcds: string): boolean {
   // etcd ends a refused Observe stream without an error.
   if (method.name === 'Observe') return etcds === 'no response' && ours.includes('etcdserver: ');
   // etcd's lock and election services report this error as UNKNOWN instead of UNAUTHENTICATED.

@@ -7,7 +7,7 @@ import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { Budget } from '../../src/budget/budget.js';
 import { ETCD_DEFAULTS } from '../../src/etcd/common/settings.js';
 import { EtcdEndpoint } from '../../src/etcd/transport/endpoint.js';
-import { Health } from '../../src/http-api/health.js';
+import { HealthChecks } from '../../src/http-api/health.js';
 import { Metrics } from '../../src/metrics/metrics.js';
 import { ETCD_METRICS } from './etcd-metrics.js';
 
@@ -17,7 +17,7 @@ const SAMPLE =
 
 test('every line is valid, every metric has its help and type once, no sample comes twice', async () => {
   const metrics = new Metrics(() => new FakeMember());
-  metrics.addHealth(new Health());
+  metrics.addHealth(new HealthChecks());
   metrics.requests.observe('GET', '/key/a', 200, 0.001);
   const text = await metrics.render();
   assert.ok(text.endsWith('\n'));
@@ -72,7 +72,7 @@ test('active alarms are listed by member', async () => {
 
 test("every metric of etcd's is there, with its type", async () => {
   const metrics = new Metrics(() => new FakeMember());
-  metrics.addHealth(new Health());
+  metrics.addHealth(new HealthChecks());
   metrics.addCalls(
     new EtcdEndpoint({
       settings: ETCD_DEFAULTS,
@@ -130,7 +130,7 @@ test('requests are counted by route, method and status; unknown paths do not mak
 });
 
 test('responses of /health are counted', async () => {
-  const health = new Health();
+  const health = new HealthChecks();
   const metrics = new Metrics(() => undefined, { process: false });
   metrics.addHealth(health);
   const member = new FakeMember();

@@ -5,7 +5,7 @@ import { connect as connectPlainly } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { type ConnectionOptions, connect } from 'node:tls';
 import { TlsAcceptor, type TlsAcceptorOptions, TlsCredentials, type TlsOptions } from '@quorate/replica/tls';
-import { type Issued, TestCa } from '@quorate/testkit';
+import { type IssuedFiles, TestCa } from '@quorate/testkit';
 import { formatAddress, parseAddress } from '../../src/config/address.js';
 import { HttpServer, type Interface } from '../../src/listen/server.js';
 import type { HttpRequest } from '../../src/listen/types.js';
@@ -73,7 +73,7 @@ function get(address: string, path: string, options: ConnectionOptions): Promise
   });
 }
 
-function presenting({ cert, key }: Issued, ca: TestCa): ConnectionOptions {
+function presenting({ cert, key }: IssuedFiles, ca: TestCa): ConnectionOptions {
   return { cert, key, ca: ca.pair.cert };
 }
 

@@ -11,7 +11,7 @@ import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { addUsers, type PageClient, type PageStream } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { bytesArgument, checks } from '../../src/ui/common/arguments.js';
-import { type AnyTable, type CallContext, read, stream, write } from '../../src/ui/common/call.js';
+import { type AnyTable, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
 import { serveCalls } from './support.js';
 
 type Keyed = { readonly key: string };
@@ -19,20 +19,22 @@ const KEYED = { key: checks.name };
 const ended = (signal: AbortSignal): Promise<unknown> => (signal.aborted ? Promise.resolve() : once(signal, 'abort'));
 
 const CALLS: AnyTable = {
-  'test/put': write(KEYED, ({ key }: Keyed, { store }: CallContext) => store.kv.put(key, 'secret value')),
-  'test/get': read(KEYED, async ({ key }: Keyed, { store }: CallContext) => String((await store.kv.get(key))?.value)),
-  'test/watch': stream(KEYED, async ({ key }: Keyed, { store }: CallContext, send) => {
+  'test/put': write(KEYED, ({ key }: Keyed, { store }: PageCallContext) => store.kv.put(key, 'secret value')),
+  'test/get': read(KEYED, async ({ key }: Keyed, { store }: PageCallContext) =>
+    String((await store.kv.get(key))?.value),
+  ),
+  'test/watch': stream(KEYED, async ({ key }: Keyed, { store }: PageCallContext, send) => {
     const watch = store.watch({ key, startRevision: 1 });
     for await (const { keyValue } of watch) await send(String(keyValue.value));
   }),
-  'test/idle': stream({}, async (_, { signal }: CallContext, send) => {
+  'test/idle': stream({}, async (_, { signal }: PageCallContext, send) => {
     await send('open');
     await ended(signal);
   }),
 };
 
 test('a call that is not declared as a write changes nothing', async (t) => {
-  const attempts: Record<string, (context: CallContext) => Promise<unknown>> = {
+  const attempts: Record<string, (context: PageCallContext) => Promise<unknown>> = {
     put: ({ store }) => store.kv.put('a', 'b'),
     txn: ({ store }) => store.txn().do(op.delete('a')).commit(),
     lease: ({ store }) => store.leases.grant(60),
@@ -43,7 +45,7 @@ test('a call that is not declared as a write changes nothing', async (t) => {
   };
   const calls = Object.entries(attempts).map(([name, run]) => [
     `test/${name}`,
-    read({}, (_, context: CallContext) => run(context)),
+    read({}, (_, context: PageCallContext) => run(context)),
   ]);
   const { page, store } = await serveCalls(t, Object.fromEntries(calls));
   for (const name of Object.keys(attempts)) assert.equal(await page.outcome(`test/${name}`), '403 read-only', name);
@@ -51,8 +53,10 @@ test('a call that is not declared as a write changes nothing', async (t) => {
 });
 
 test("a call has its visitor's permissions for keys, watches and leases", async (t) => {
-  const leases = read({}, async (_, { store }: CallContext) => (await store.leases.list()).map(String));
-  const keys = read({}, (_, { store }: CallContext) => store.leases.timeToLive(2n, { keys: true }).then(() => ({})));
+  const leases = read({}, async (_, { store }: PageCallContext) => (await store.leases.list()).map(String));
+  const keys = read({}, (_, { store }: PageCallContext) =>
+    store.leases.timeToLive(2n, { keys: true }).then(() => ({})),
+  );
   const { page, store } = await serveCalls(t, { ...CALLS, 'test/leases': leases, 'test/lease-keys': keys });
   await addUsers(store, { anna: { 'a/': 'readwrite' } });
   await store.kv.put('a/1', 'hers', { lease: (await store.leases.grant(600, { id: 1n })).id });
@@ -138,7 +142,7 @@ test('a stream ends when a check finds the member to differ, and an ended call s
 });
 
 test('a member that has not caught up serves no keys, not even to a status call', async (t) => {
-  const peek = read({}, (_, { door }: CallContext) => door.store().keyCount, { purpose: 'status' });
+  const peek = read({}, (_, { door }: PageCallContext) => door.store().keyCount, { purpose: 'status' });
   let behind: ServedDoor['behind'];
   let isOpen = false;
   const { page } = await serveCalls(
@@ -176,7 +180,7 @@ test('a member that gives way to a second cluster, or still awaits authenticatio
 });
 
 test('the audit log has each change as it ran, each login and each refusal, and no secret', async (t) => {
-  const txn = write({}, (_, { store }: CallContext) =>
+  const txn = write({}, (_, { store }: PageCallContext) =>
     store
       .txn()
       .when(when.version('a/1', '=', 0))
@@ -222,7 +226,7 @@ test('one visitor gets only a share of the streams, and a closed tab frees its s
 
 test('pipelined calls end with their connection', async (t) => {
   const signals: AbortSignal[] = [];
-  const idle = stream({}, async (_, { signal }: CallContext) => {
+  const idle = stream({}, async (_, { signal }: PageCallContext) => {
     signals.push(signal);
     await ended(signal);
   });
@@ -251,7 +255,7 @@ test('slow calls run one at a time, and other calls do not wait for them', async
 test('a stream waits for a visitor who does not read', async (t) => {
   let isWaiting = false;
   let sent = 0;
-  const flood = stream({}, async (_, { signal }: CallContext, send) => {
+  const flood = stream({}, async (_, { signal }: PageCallContext, send) => {
     for (; !signal.aborted && sent < 1000; sent += 1) {
       isWaiting = true;
       await send('x'.repeat(1 << 20));
@@ -290,7 +294,7 @@ test('a call that hangs times out, and a bug stays in the log', async (t) => {
   assert.deepEqual(faults, [bug]);
   const hanging = await serveCalls(
     t,
-    { 'test/hang': read({}, (_, { signal }: CallContext) => ended(signal)) },
+    { 'test/hang': read({}, (_, { signal }: PageCallContext) => ended(signal)) },
     { timeoutMs: 20 },
   );
   assert.equal(await hanging.page.outcome('test/hang'), '504 timeout');

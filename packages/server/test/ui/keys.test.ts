@@ -6,7 +6,7 @@ import { ownerDoor } from '@quorate/replica/serving';
 import { putOf } from '@quorate/store';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
 import type { AnyJson } from '@quorate/testkit/servers/server';
-import type { CallContext } from '../../src/ui/common/call.js';
+import type { PageCallContext } from '../../src/ui/common/call.js';
 import { browse } from '../../src/ui/keys/browsing.js';
 
 async function fill(store: MemberStore, keys: readonly string[], value = 'secret'): Promise<number> {
@@ -225,7 +225,7 @@ test('browsing lets writes pass between its slices, and frees its view once the 
   const door = ownerDoor(store.door);
   const ending = new AbortController();
   let [slices, writes] = [0, 0];
-  const endless = browse({ door, signal: ending.signal } as unknown as CallContext, function* () {
+  const endless = browse({ door, signal: ending.signal } as unknown as PageCallContext, function* () {
     for (;;) {
       if (++slices % 10 === 0)
         void store.kv.put('a', 'b').then(() => ++writes === 3 && ending.abort(new Error('gone')));

@@ -4,11 +4,11 @@ import { type TestContext, test } from 'node:test';
 import { freePorts } from '@quorate/testkit';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { addUsers, PageClient, runPage } from '@quorate/testkit/servers/page-calls';
-import { type BareContext, type CallContext, read, stream, write } from '../../src/ui/common/call.js';
+import { type BareContext, type PageCallContext, read, stream, write } from '../../src/ui/common/call.js';
 import { type PageServerOptions, startPageServer } from '../../src/ui/page-server.js';
 import { listen, serveCalls } from './support.js';
 
-const PUT = { 'test/put': write({}, (_, { store }: CallContext) => store.kv.put('k', 'v')) };
+const PUT = { 'test/put': write({}, (_, { store }: PageCallContext) => store.kv.put('k', 'v')) };
 
 async function relayTo(
   t: TestContext,
@@ -82,7 +82,7 @@ test('a read leaves a member that accepts connections and never responds', async
 
 test('a stream is passed on, up to its error', async (t) => {
   const long = 'é'.repeat(200_000);
-  const events = stream({}, async (_, { signal }: CallContext, send) => {
+  const events = stream({}, async (_, { signal }: PageCallContext, send) => {
     await send(long);
     await new Promise((resolve) => signal.addEventListener('abort', resolve));
   });

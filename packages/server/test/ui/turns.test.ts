@@ -1,9 +1,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { Queue } from '../../src/ui/guards/slots.js';
+import { FairQueue } from '../../src/ui/guards/slots.js';
 
 test('callers take turns at slow calls, and an abandoned call does not run', async () => {
-  const queue = new Queue();
+  const queue = new FairQueue();
   const ran: string[] = [];
   const left = new AbortController();
   const ask = (name: string, { signal } = new AbortController()): Promise<void> =>

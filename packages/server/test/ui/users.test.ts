@@ -2,14 +2,14 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type PageClient, runPage } from '@quorate/testkit/servers/page-calls';
-import type { Permission, Role, User, Verdict } from '@quorate/ui/protocol/users';
+import type { AccessVerdict, Permission, Role, User } from '@quorate/ui/protocol/users';
 
 function textOf({ type, shape, key, end }: Permission): string {
   return `${type} ${shape} ${key.text}${end === undefined ? '' : ` ${end.text}`}`;
 }
 
 async function may(page: PageClient, user: string, action: string, key: string, isPrefix = false): Promise<string> {
-  const { isAllowed, roles, isJoint }: Verdict = await page.call('user/may', { user, action, key, isPrefix });
+  const { isAllowed, roles, isJoint }: AccessVerdict = await page.call('user/may', { user, action, key, isPrefix });
   return isAllowed ? roles.map(({ text }) => text).join(isJoint ? ' and ' : ' or ') : 'no';
 }
 

@@ -27,7 +27,7 @@ export interface DurableLogs {
 }
 
 /** The most recently observed state of a member's current process. */
-export interface Seen {
+export interface ObservedMember {
   readonly replica: Replica;
   term: number;
   role: Raft['role'];
@@ -50,7 +50,7 @@ export interface Seen {
 
 export class MemberClaims {
   readonly #disks: DurableLogs;
-  readonly #seen = new Map<MemberId, Seen>();
+  readonly #seen = new Map<MemberId, ObservedMember>();
   /** Each member's term when its process last ended. The term on its disk may be lower. */
   readonly #endedIn = new Map<MemberId, number>();
   /** Term of each committed entry by index. */
@@ -84,7 +84,7 @@ export class MemberClaims {
   }
 
   /** Starts tracking a new member process. Returns the tracking state to pass to step(). */
-  watch(id: MemberId, replica: Replica): Seen {
+  watch(id: MemberId, replica: Replica): ObservedMember {
     const { raft } = replica;
     this.#commitsAtStart.set(id, this.#highestCommit);
     const told = this.#farewells.get(id) ?? 0;
@@ -95,7 +95,7 @@ export class MemberClaims {
     if (this.#highestCommit === 0) this.#commits(raft, 0);
     this.#checkCommit(id, raft);
     checkConfig(id, replica);
-    const seen: Seen = {
+    const seen: ObservedMember = {
       replica,
       term: raft.term,
       role: raft.role,
@@ -122,7 +122,7 @@ export class MemberClaims {
   }
 
   /** Called after each step of the member. */
-  step(id: MemberId, seen: Seen): void {
+  step(id: MemberId, seen: ObservedMember): void {
     const { raft, snapshots } = seen.replica;
     const isLeader = raft.role === 'leader';
     checkConfig(id, seen.replica);
@@ -173,7 +173,7 @@ export class MemberClaims {
     this.#writes.set(fingerprint, index);
   }
 
-  #commitMoved(id: MemberId, seen: Seen, raft: Raft): void {
+  #commitMoved(id: MemberId, seen: ObservedMember, raft: Raft): void {
     if (raft.role === 'leader') {
       this.#commits(raft, seen.commit);
       this.onCommit(id, raft.term);
@@ -201,7 +201,7 @@ export class MemberClaims {
     );
   }
 
-  #roleChanged(id: MemberId, seen: Seen, raft: Raft): void {
+  #roleChanged(id: MemberId, seen: ObservedMember, raft: Raft): void {
     seen.role = raft.role;
     seen.term = raft.term;
     seen.matches.clear();
@@ -218,7 +218,7 @@ export class MemberClaims {
    * Checks that the member has not dropped a committed entry. Comparing one index is enough: two logs that match at an index also match at
    * all earlier indexes.
    */
-  #checkAgreed(id: MemberId, seen: Seen, raft: Raft): void {
+  #checkAgreed(id: MemberId, seen: ObservedMember, raft: Raft): void {
     const { agreed } = seen;
     if (raft.lastIndex < agreed) {
       violated(
@@ -236,7 +236,7 @@ export class MemberClaims {
    * A follower in a later term than the leader is skipped, because it may be overwriting entries that it acknowledged. After a crash, its
    * disk can hold either the old or the new entries.
    */
-  #checkMatches(id: MemberId, { matches }: Seen, raft: Raft): void {
+  #checkMatches(id: MemberId, { matches }: ObservedMember, raft: Raft): void {
     const { peers, progress } = raft.core;
     // Use an indexed loop: an iterator would allocate an object per peer on every step.
     for (let i = 0; i < peers.length; i += 1) {
@@ -269,7 +269,7 @@ export class MemberClaims {
     return this.#seen.get(id)?.replica.raft.term ?? Math.max(this.#endedIn.get(id) ?? 0, this.#disks.termOf(id));
   }
 
-  #checkVotes(id: MemberId, seen: Seen, raft: Raft): void {
+  #checkVotes(id: MemberId, seen: ObservedMember, raft: Raft): void {
     const queue = raft.core.messagesAfterPersist;
     const from = queue === seen.queue ? seen.queueLength : 0;
     seen.queue = queue;

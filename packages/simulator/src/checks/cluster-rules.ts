@@ -27,7 +27,7 @@ import {
 } from '@quorate/raft';
 import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica/internal';
 import { decodeCommand, type Platform } from '@quorate/store';
-import { MemberClaims, type Seen } from './claims.js';
+import { MemberClaims, type ObservedMember } from './claims.js';
 import { require, violated } from './violation.js';
 
 /** A committed entry, as recorded when it was first applied by any member. */
@@ -50,7 +50,7 @@ interface Promised {
 interface Watched {
   readonly replica: Replica;
   readonly promised: Promised;
-  readonly seen: Seen;
+  readonly seen: ObservedMember;
   before: RaftSnapshot;
   applied: number;
   revision: number;

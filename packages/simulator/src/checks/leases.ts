@@ -29,7 +29,7 @@ export interface LeaseRulesOptions {
 }
 
 /** An applied store command, with the reference model's response. */
-export interface AppliedCommand {
+export interface ModelledCommand {
   readonly command: Command;
   readonly question: Question | undefined;
   readonly response: unknown;
@@ -72,7 +72,7 @@ export class LeaseRules {
     return 1 / (1 - this.#options.clockSkew);
   }
 
-  applied(applied: AppliedCommand): void {
+  applied(applied: ModelledCommand): void {
     const { operation, timeMs } = applied.command;
     if (operation.kind === 'lease-expire') this.#expire(applied);
     if (operation.kind === 'lease-grant' || operation.kind === 'lease-renew') {
@@ -85,7 +85,7 @@ export class LeaseRules {
     if (this.#options.clockSkew === 0) this.#checkKeyTime(applied);
   }
 
-  #checkKeyTime({ command: { operation, timeMs }, question, nowMs }: AppliedCommand): void {
+  #checkKeyTime({ command: { operation, timeMs }, question, nowMs }: ModelledCommand): void {
     if (timeMs !== undefined && question !== undefined) {
       this.#leastKeyLead = Math.min(this.#leastKeyLead, timeMs + this.#skippedMs - question.invokedMs);
     }
@@ -98,7 +98,7 @@ export class LeaseRules {
     });
   }
 
-  #extend({ response, question }: AppliedCommand, lease: LeaseId): void {
+  #extend({ response, question }: ModelledCommand, lease: LeaseId): void {
     const { kind, ttlSeconds } = response as { readonly kind: string; readonly ttlSeconds: number };
     if (kind === 'lease' && question !== undefined) {
       this.#extended.set(lease, { askedMs: question.invokedMs, ttlSeconds });
@@ -106,7 +106,7 @@ export class LeaseRules {
     }
   }
 
-  #expire({ response, nowMs }: AppliedCommand): void {
+  #expire({ response, nowMs }: ModelledCommand): void {
     const { ended = [] } = response as { readonly ended?: readonly LeaseId[] };
     for (const lease of ended) {
       const extended = this.#extended.get(lease);
@@ -128,7 +128,7 @@ export class LeaseRules {
    * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in cluster-time.ts of
    * @quorate/replica.
    */
-  #checkStamp({ question, nowMs, command }: AppliedCommand, stampMs: number): void {
+  #checkStamp({ question, nowMs, command }: ModelledCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;
     require(leadMs <= this.#leastLead + ROUNDING_MS, 'cluster time', () => {
       return `${command.operation.kind} is stamped ${stampMs} and applied at ${nowMs.toFixed(3)}: ${(leadMs - this.#leastLead).toFixed(3)} ms more have passed than can have`;
@@ -138,7 +138,7 @@ export class LeaseRules {
     }
   }
 
-  #checkStandstill({ question, response, term, nowMs }: AppliedCommand, lease: LeaseId): void {
+  #checkStandstill({ question, response, term, nowMs }: ModelledCommand, lease: LeaseId): void {
     const arrival = question?.arrival;
     const expired = this.#expired.get(lease);
     const { code } = response as { readonly code?: string };

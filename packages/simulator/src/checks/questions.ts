@@ -13,7 +13,7 @@
 import type { Command, LeaseId, WriteLimits } from '@quorate/store';
 import { Violation } from './violation.js';
 
-export type Outcome = 'ok' | 'pending' | 'rejected' | 'unknown';
+export type QuestionOutcome = 'ok' | 'pending' | 'rejected' | 'unknown';
 
 export interface Question {
   readonly client: number;
@@ -22,7 +22,7 @@ export interface Question {
   readonly operation: Command['operation'];
   readonly invokedMs: number;
   endedMs: number;
-  outcome: Outcome;
+  outcome: QuestionOutcome;
   /** The response, converted to the model's format. */
   answer: unknown;
   /** Index of the command in the log. */

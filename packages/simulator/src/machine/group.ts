@@ -3,13 +3,13 @@
  * paper, figure 3) come from the Raft package's test harness.
  */
 import { describeMessage } from '@quorate/raft';
-import { Cluster, type Envelope, type MachineState } from '@quorate/raft/testing';
+import { type Envelope, type MachineState, RaftCluster } from '@quorate/raft/testing';
 import { REPLICA_LIMITS } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
 import type { SeededRandom, Stream } from '../world/random.js';
-import { Schedule } from '../world/schedule.js';
-import { Host, type HostOwner } from './host.js';
+import { EventQueue } from '../world/schedule.js';
+import { type HostOwner, MachineHost } from './host.js';
 import type { Call, MachineUnderTest } from './machine.js';
 import type { MachineScenario } from './machine-scenario.js';
 
@@ -17,10 +17,10 @@ export class Group implements HostOwner {
   readonly scenario: MachineScenario;
   readonly tested: MachineUnderTest;
   readonly random: SeededRandom;
-  readonly schedule: Schedule = new Schedule();
+  readonly schedule: EventQueue = new EventQueue();
   readonly log: EventLog;
-  readonly cluster: Cluster;
-  readonly hosts: readonly Host[];
+  readonly cluster: RaftCluster;
+  readonly hosts: readonly MachineHost[];
   readonly calls: Call[] = [];
   /** The one-way network links that currently drop all frames, each written as "from>to". */
   readonly cuts: Set<string> = new Set<string>();
@@ -45,7 +45,7 @@ export class Group implements HostOwner {
     const { committedBytesPerTurnMax, ...sizes } = { ...REPLICA_LIMITS, ...limits };
     const elections = random.stream('elections');
     const voters = Array.from({ length: scenario.members }, (_, i) => i + 1);
-    this.cluster = new Cluster({
+    this.cluster = new RaftCluster({
       config: { voters, learners: [], votersOutgoing: [], learnersNext: [], autoLeave: false },
       members: voters,
       settings: {
@@ -59,15 +59,15 @@ export class Group implements HostOwner {
         committedBytesPerReadyMax: committedBytesPerTurnMax,
       },
     });
-    this.hosts = voters.map((id) => new Host(this, this.cluster.member(id)));
+    this.hosts = voters.map((id) => new MachineHost(this, this.cluster.member(id)));
   }
 
-  get up(): readonly Host[] {
+  get up(): readonly MachineHost[] {
     return this.hosts.filter((host) => host.isUp);
   }
 
   /** The leader with the highest term, if any. */
-  get leader(): Host | undefined {
+  get leader(): MachineHost | undefined {
     return this.up
       .filter(({ member }) => member.raft.role === 'leader')
       .toSorted((a, b) => b.member.raft.term - a.member.raft.term)[0];
@@ -76,7 +76,7 @@ export class Group implements HostOwner {
   // ---- the network -----------------------------------------------------------------------------------------------
 
   /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
-  flush(host: Host): void {
+  flush(host: MachineHost): void {
     const { cluster } = this;
     const sent = cluster.network;
     if (sent.length === 0) return;
@@ -126,7 +126,7 @@ export class Group implements HostOwner {
   }
 
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
-  responded(host: Host, index: number, response: Uint8Array): void {
+  responded(host: MachineHost, index: number, response: Uint8Array): void {
     const known = this.#responses.get(index);
     if (known === undefined) this.#responses.set(index, response.slice());
     else {

@@ -7,10 +7,10 @@
  *   apply   applies committed entries after a delay and responds to the clients
  */
 import { describeEntries, type MemberId } from '@quorate/raft';
-import type { Cluster, MachineState, TestMember } from '@quorate/raft/testing';
+import type { MachineState, RaftCluster, TestMember } from '@quorate/raft/testing';
 import type { EventLog } from '../world/event-log.js';
 import type { SeededRandom, Stream } from '../world/random.js';
-import type { Schedule } from '../world/schedule.js';
+import type { EventQueue } from '../world/schedule.js';
 import type { Machine, MachineUnderTest } from './machine.js';
 import type { MachineScenario } from './machine-scenario.js';
 
@@ -25,27 +25,27 @@ interface Pending {
 }
 
 /**
- * The state and services that a Host, one simulated member, needs from the simulated cluster. Group (group.ts) implements this interface.
+ * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. Group (group.ts) implements this interface.
  */
 export interface HostOwner {
   readonly scenario: MachineScenario;
   readonly tested: MachineUnderTest;
   readonly random: SeededRandom;
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly log: EventLog;
-  readonly cluster: Cluster;
+  readonly cluster: RaftCluster;
   readonly isStorm: boolean;
   crashes: number;
   /** Sends the messages that the host's core has produced. Snapshot messages carry the machine's current state. */
-  flush(host: Host): void;
+  flush(host: MachineHost): void;
   keep(state: MachineState, snapshot: Uint8Array): void;
   /** Returns a snapshot's bytes. Returns undefined if `state` is the initial state, for which no snapshot was taken. */
   snapshotOf(state: MachineState): Uint8Array | undefined;
   /** Checks that the entry at `index` produces the same response on every member, including after restarts. */
-  responded(host: Host, index: number, response: Uint8Array): void;
+  responded(host: MachineHost, index: number, response: Uint8Array): void;
 }
 
-export class Host {
+export class MachineHost {
   readonly name: string;
   readonly member: TestMember;
   readonly #owner: HostOwner;

@@ -1,7 +1,7 @@
 /** A client of the user's state machine. It sends the workload's commands to the leader, one at a time, and records the responses. */
 import type { Stream } from '../world/random.js';
 import { type Group, show } from './group.js';
-import type { Answer, Host } from './host.js';
+import type { Answer, MachineHost } from './host.js';
 import type { Call, Caller } from './machine.js';
 
 /** Delay in ticks before a refused call is retried. The client stops retrying when the call times out. */
@@ -11,7 +11,7 @@ export class MachineClient {
   readonly #group: Group;
   readonly #random: Stream;
   readonly #caller: Caller & { readonly calls: Call[] };
-  #host: Host;
+  #host: MachineHost;
   #stopped = false;
   isIdle = true;
   /** Number of answered calls. */

@@ -1,7 +1,7 @@
 /** Injects temporary faults into the members that replicate a user's state machine. */
 import type { Stream } from '../world/random.js';
 import type { Group } from './group.js';
-import type { Host } from './host.js';
+import type { MachineHost } from './host.js';
 import { MACHINE_FAULTS, type MachineFault } from './machine-scenario.js';
 
 export class MachineStorm {
@@ -54,7 +54,7 @@ export class MachineStorm {
     this.#group.schedule.after(this.#durationMs(), once);
   }
 
-  #perform(fault: MachineFault, up: readonly Host[]): void {
+  #perform(fault: MachineFault, up: readonly MachineHost[]): void {
     const { leader, schedule, log, hosts } = this.#group;
     const victim = leader !== undefined && this.#random.chance(0.5) ? leader : this.#random.pick(up);
     this.counts.set(fault, (this.counts.get(fault) ?? 0) + 1);
@@ -90,7 +90,7 @@ export class MachineStorm {
   }
 
   /** Crashes the given member or, one time in ten, all running members. */
-  #crash(victim: Host): void {
+  #crash(victim: MachineHost): void {
     const crashed = this.#random.chance(0.1) ? this.#group.up : [victim];
     for (const host of crashed) {
       host.crash();
@@ -115,6 +115,6 @@ export class MachineStorm {
   }
 }
 
-function linkOf(from: Host, to: Host): string {
+function linkOf(from: MachineHost, to: MachineHost): string {
   return `${from.member.id}>${to.member.id}`;
 }

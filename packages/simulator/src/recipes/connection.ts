@@ -18,7 +18,7 @@ import {
   type WatchSink,
 } from '@quorate/store';
 import { tell } from '../checks/questions.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { RoamingWatcher } from './roaming-watcher.js';
@@ -41,7 +41,7 @@ const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefined };
 
 type Answer<Value> = (result: Result<Value>) => void;
 
-export interface ConnectionOwner {
+export interface DoorConnectionOwner {
   /** Name of the process. */
   readonly name: string;
   /** Called whenever a response or watch event arrives. */
@@ -52,18 +52,18 @@ export interface ConnectionOwner {
   readonly counts: { ok: number; rejected: number; unknown: number };
 }
 
-export class Connection
+export class DoorConnection
   implements Pick<MemberDoor, 'canWatch' | 'onStop' | 'put' | 'read' | 'rights' | 'store' | 'timeMs' | 'watch'>
 {
   readonly canWatch = true;
   readonly #world: World;
   readonly #random: Stream;
-  readonly #owner: ConnectionOwner;
-  #member: Member | undefined;
+  readonly #owner: DoorConnectionOwner;
+  #member: SimulatedMember | undefined;
   /** The member that answered the last read. */
   #read: Replica | undefined;
 
-  constructor(world: World, random: Stream, owner: ConnectionOwner) {
+  constructor(world: World, random: Stream, owner: DoorConnectionOwner) {
     this.#world = world;
     this.#random = random;
     this.#owner = owner;
@@ -137,7 +137,7 @@ export class Connection
     what: () => string,
     lost: Failure,
     done: Answer<Value>,
-    begin: (member: Member, answer: Answer<Value>) => boolean,
+    begin: (member: SimulatedMember, answer: Answer<Value>) => boolean,
   ): void {
     const { schedule, log } = this.#world;
     const member = this.#choose();
@@ -167,7 +167,7 @@ export class Connection
     else answer(REFUSED);
   }
 
-  #choose(): Member {
+  #choose(): SimulatedMember {
     if (this.#member === undefined || this.#random.chance(MOVE_CHANCE)) {
       this.#member = this.#random.pick(this.#world.members);
     }

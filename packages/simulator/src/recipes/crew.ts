@@ -11,11 +11,11 @@ import type { Guests } from '../swarm/clients/guests.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 import { type CommitListener, followCommits } from './commits.js';
-import { Connection } from './connection.js';
+import { DoorConnection } from './connection.js';
 import { ProcessClock } from './process-clock.js';
 
 /** The environment in which a simulated program runs. */
-export interface Setting {
+export interface ProgramEnvironment {
   /** Returns a random number in [0, 1). */
   readonly random: () => number;
   readonly pick: <Choice>(choices: readonly Choice[]) => Choice;
@@ -45,9 +45,9 @@ export interface Setting {
  * A program that each client process runs in a loop. After faults stop, the program must complete once without a StoreError. If it closes
  * its store, a new process takes its place, as in a deploy.
  */
-export type Program = (store: Store, setting: Setting) => Promise<void>;
+export type Program = (store: Store, setting: ProgramEnvironment) => Promise<void>;
 
-export interface Pace {
+export interface FaultPace {
   /** Mean milliseconds between faults injected into client processes. */
   readonly faultMs: number;
   readonly pauseMsMax: number;
@@ -69,7 +69,7 @@ export interface Crew {
  * another process can get the lock.
  */
 export const RIGHT_CLOCK = 0.004;
-const PACE: Pace = { faultMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
+const PACE: FaultPace = { faultMs: 3_000, pauseMsMax: 8_000, delaysMs: [1, 20, 200] };
 const KILL_CHANCE = 0.3;
 /** Maximum offset of a process's wall clock, in milliseconds. */
 const DATE_MS = 2_000;
@@ -80,8 +80,8 @@ export class Processes implements Guests {
   readonly #world: World;
   readonly #random: Stream;
   readonly #crew: Crew;
-  readonly #pace: Pace;
-  readonly #setting: Setting;
+  readonly #pace: FaultPace;
+  readonly #setting: ProgramEnvironment;
   readonly #running = new Set<TestStore>();
   readonly #network: { readonly delayMs: number; readonly losses: number };
   #started = 0;
@@ -91,7 +91,7 @@ export class Processes implements Guests {
   /** Number of calls by outcome, summed over all processes. */
   readonly counts = { ok: 0, rejected: 0, unknown: 0 };
 
-  constructor(world: World, makeCrew: (setting: Setting) => Crew, pace: Pace = PACE) {
+  constructor(world: World, makeCrew: (setting: ProgramEnvironment) => Crew, pace: FaultPace = PACE) {
     this.#pace = pace;
     this.#world = world;
     const random = world.random.stream('processes');
@@ -143,7 +143,7 @@ export class Processes implements Guests {
     const skew = Math.min(scenario.clockSkew, RIGHT_CLOCK);
     const clock = new ProcessClock(schedule, random.between(1 - skew, 1 + skew), random.between(0, DATE_MS), wake);
     // The cast is safe: a store uses only the parts of MemberDoor that Connection implements.
-    const door = new Connection(this.#world, random, {
+    const door = new DoorConnection(this.#world, random, {
       name: `process-${this.#started + 1}`,
       woken: wake,
       nextNumber: () => (this.#writes += 1),

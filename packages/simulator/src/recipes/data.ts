@@ -1,11 +1,11 @@
 /** Workloads for the recipes that change and read data: counter, update, idempotent write, rate limit and cache. */
 import { op, type Store, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
-import type { Crew, Setting } from './crew.js';
+import type { Crew, ProgramEnvironment } from './crew.js';
 import { entriesOf } from './judges.js';
 
 /** Checks that each acknowledged increment is applied exactly once, and that each unacknowledged increment is applied at most once. */
-export function counter(setting: Setting): Crew {
+export function counter(setting: ProgramEnvironment): Crew {
   let [sure, unsure] = [0, 0];
   return {
     processes: 4,
@@ -26,7 +26,7 @@ export function counter(setting: Setting): Crew {
 }
 
 /** Checks that each acknowledged update is applied exactly once, and that each unacknowledged update is applied at most once. */
-export function update(setting: Setting): Crew {
+export function update(setting: ProgramEnvironment): Crew {
   const sure: number[] = [];
   let last = 0;
   return {
@@ -61,7 +61,7 @@ async function writeOnce(store: Store, name: string, kind: number): Promise<void
 }
 
 /** Checks that a write with an idempotency id (the `once` option) is applied only once, however often it is sent. */
-export function once(setting: Setting): Crew {
+export function once(setting: ProgramEnvironment): Crew {
   let names = 0;
   return {
     processes: 4,
@@ -90,7 +90,7 @@ export function once(setting: Setting): Crew {
 }
 
 /** Checks that no time window exceeds either kind of rate limit. A call counts toward a window only if it both began and ended in that window. */
-export function rateLimit(setting: Setting): Crew {
+export function rateLimit(setting: ProgramEnvironment): Crew {
   const [count, perMs] = [5, 4_000];
   const allowed: { readonly beginMs: number; readonly endMs: number }[] = [];
   const tokens: typeof allowed = [];
@@ -130,7 +130,7 @@ export function rateLimit(setting: Setting): Crew {
  * Checks the cache recipe. When the cache's current() method returns, the cache must contain every write that was acknowledged before the
  * call.
  */
-export function cache(setting: Setting): Crew {
+export function cache(setting: ProgramEnvironment): Crew {
   let runs = 0;
   return {
     processes: 3,

@@ -1,19 +1,19 @@
 /** Workloads for the recipes in which processes wait for each other: lock, semaphore, election and barrier. */
 import { type Fence, type Lock, StoreError } from '@quorate/api';
 import { require } from '../checks/violation.js';
-import type { Crew, Setting } from './crew.js';
+import type { Crew, ProgramEnvironment } from './crew.js';
 import { entriesOf, Holders } from './judges.js';
 
 const TTL_MS = 3_000;
 
 /** Tracks the writes that processes make while holding a lock. Each write creates a new key, so the final state shows their order. */
 class LockedWrites {
-  readonly #setting: Setting;
+  readonly #setting: ProgramEnvironment;
   readonly #holders: Holders;
   readonly #rule: string;
   #writes = 0;
 
-  constructor(setting: Setting, rule: string) {
+  constructor(setting: ProgramEnvironment, rule: string) {
     this.#setting = setting;
     this.#rule = rule;
     this.#holders = new Holders(rule, 1);
@@ -42,7 +42,7 @@ class LockedWrites {
   }
 }
 
-function lockCrew(setting: Setting, fenceOf: (lock: Lock) => { readonly fence?: Fence }): Crew {
+function lockCrew(setting: ProgramEnvironment, fenceOf: (lock: Lock) => { readonly fence?: Fence }): Crew {
   const writes = new LockedWrites(setting, 'lock');
   return {
     processes: 4,
@@ -54,16 +54,16 @@ function lockCrew(setting: Setting, fenceOf: (lock: Lock) => { readonly fence?: 
 }
 
 /** Checks that only one process holds the lock at a time, and that fencing blocks writes by former holders. */
-export function lock(setting: Setting): Crew {
+export function lock(setting: ProgramEnvironment): Crew {
   return lockCrew(setting, (held) => ({ fence: held }));
 }
 
 /** A deliberately broken lock workload whose writes are not fenced. The simulator must detect the defect. */
-export function lockWithoutFence(setting: Setting): Crew {
+export function lockWithoutFence(setting: ProgramEnvironment): Crew {
   return lockCrew(setting, () => ({}));
 }
 
-export function semaphore(setting: Setting): Crew {
+export function semaphore(setting: ProgramEnvironment): Crew {
   const holders = new Holders('semaphore', 2);
   return {
     processes: 5,
@@ -77,7 +77,7 @@ export function semaphore(setting: Setting): Crew {
 }
 
 /** Checks that only one process leads and writes at a time, and that observers see the leaders in order. */
-export function election(setting: Setting): Crew {
+export function election(setting: ProgramEnvironment): Crew {
   const writes = new LockedWrites(setting, 'election');
   return {
     processes: 4,
@@ -110,7 +110,7 @@ function unlessAlone(error: unknown): undefined {
 }
 
 /** Checks that no process passes the barrier before enough processes have arrived. */
-export function barrier(setting: Setting): Crew {
+export function barrier(setting: ProgramEnvironment): Crew {
   const count = 3;
   /** The processes that have arrived at each barrier. */
   const come: Set<string>[] = [];

@@ -36,14 +36,14 @@ export class Holders {
   }
 }
 
-export interface Entry extends Pick<KeyValue, 'createRevision' | 'version'> {
+export interface JudgedKey extends Pick<KeyValue, 'createRevision' | 'version'> {
   /** The key without the prefix. */
   readonly name: string;
   readonly text: string;
 }
 
 /** Returns the keys that begin with `prefix`, in the order of their creation. */
-export function entriesOf(state: StoreState, prefix: string): readonly Entry[] {
+export function entriesOf(state: StoreState, prefix: string): readonly JudgedKey[] {
   const end = prefix.slice(0, -1) + String.fromCharCode(prefix.charCodeAt(prefix.length - 1) + 1);
   const found = state.range(rangeOf(prefix, end));
   if (found.kind !== 'range') throw new Error(`assertion failed: a read was answered with ${found.kind}`);

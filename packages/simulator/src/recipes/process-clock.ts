@@ -1,19 +1,19 @@
 /** The clock of a simulated process: virtual time with a per-process speed and wall-clock offset. */
 import type { MovableClock } from '@quorate/replica/test-store';
-import type { Schedule } from '../world/schedule.js';
+import type { EventQueue } from '../world/schedule.js';
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 /** Added to each delay so that rounding errors cannot make a timer fire early. */
 const ROUNDING_MS = 0.001;
 
 export class ProcessClock implements MovableClock {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   readonly #rate: number;
   readonly #aheadMs: number;
   readonly noteActivity: () => void;
 
   /** `rate` is the clock's speed relative to virtual time. `aheadMs` is its wall-clock offset. */
-  constructor(schedule: Schedule, rate: number, aheadMs: number, woken: () => void) {
+  constructor(schedule: EventQueue, rate: number, aheadMs: number, woken: () => void) {
     this.#schedule = schedule;
     this.#rate = rate;
     this.#aheadMs = aheadMs;

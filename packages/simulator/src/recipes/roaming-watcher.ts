@@ -1,7 +1,7 @@
 /** A watch that moves to another member when its current member dies. It also moves at random from time to time. */
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Life } from '../world/life.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 
@@ -11,7 +11,7 @@ const LOOK_MS = 100;
 const MOVE_CHANCE = 0.02;
 
 interface Open {
-  readonly member: Member;
+  readonly member: SimulatedMember;
   readonly life: Life;
   watcher: Watcher | undefined;
 }

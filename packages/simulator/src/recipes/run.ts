@@ -11,7 +11,7 @@ import { slicedWork } from '@quorate/replica/internal';
 import { type RunOptions, type RunResult, runInSteps } from '../swarm/run.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import { drawChanceScenario, type Scenario, withPlan } from '../world/scenario.js';
-import { type Crew, type Pace, Processes, RIGHT_CLOCK, type Setting } from './crew.js';
+import { type Crew, type FaultPace, Processes, type ProgramEnvironment, RIGHT_CLOCK } from './crew.js';
 import { cache, counter, once, rateLimit, update } from './data.js';
 import { barrier, election, lock, semaphore } from './holds.js';
 import { queue } from './queue/fleet.js';
@@ -33,7 +33,7 @@ export type RecipeName =
   | 'transact'
   | 'update';
 
-const CREWS: Readonly<Record<RecipeName, (setting: Setting) => Crew>> = {
+const CREWS: Readonly<Record<RecipeName, (setting: ProgramEnvironment) => Crew>> = {
   lock,
   semaphore,
   election,
@@ -106,10 +106,10 @@ export function runRecipe(name: RecipeName, options: RunOptions): Promise<RunRes
 }
 
 export async function runCrew(
-  makeCrew: (setting: Setting) => Crew,
+  makeCrew: (setting: ProgramEnvironment) => Crew,
   options: RunOptions,
   scenario: Scenario = recipeScenarioOf(options.seed),
-  pace?: Pace,
+  pace?: FaultPace,
 ): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
   await import('@quorate/api/recipes/times');

@@ -1,12 +1,12 @@
 /** The workload for schedule(). */
 import { require } from '../checks/violation.js';
-import type { Crew, Setting } from './crew.js';
+import type { Crew, ProgramEnvironment } from './crew.js';
 import { Holders } from './judges.js';
 
 const TTL_MS = 3_000;
 
 /** Checks that scheduled runs never overlap, that a begun run is finished before the next begins, and that runs continue after faults stop. */
-export function schedule(setting: Setting): Crew {
+export function schedule(setting: ProgramEnvironment): Crew {
   const holders = new Holders('schedule', 1);
   /** Number of scheduled runs completed since fault injection ended. */
   const later = { runs: 0 };

@@ -8,7 +8,7 @@
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
-import type { Crew, Setting } from './crew.js';
+import type { Crew, ProgramEnvironment } from './crew.js';
 import { entriesOf } from './judges.js';
 
 const KEYS = 8;
@@ -29,7 +29,7 @@ interface Call {
   readonly returned: number[];
 }
 
-export function transact(setting: Setting): Crew {
+export function transact(setting: ProgramEnvironment): Crew {
   const calls: Call[] = [];
   const below = (bound: number): number => Math.floor(setting.random() * bound);
   const callOnce = async (store: Store): Promise<void> => {

@@ -6,15 +6,15 @@ import { AuthModel } from '../checks/auth-model.js';
 import { require } from '../checks/violation.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
-import { Administrator, Writer } from './clients/auth-people.js';
-import { Reader } from './clients/auth-reader.js';
+import { Administrator, AuthWriter } from './clients/auth-people.js';
+import { AuthReader } from './clients/auth-reader.js';
 import { Nemesis } from './faults/nemesis.js';
 import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** How many user commands in the log were permitted, and how many were refused. */
   readonly counts: AuthModel['counts'];
-  readonly reads: Reader['counts'];
+  readonly reads: AuthReader['counts'];
 }
 
 const WRITERS = 4;
@@ -38,7 +38,7 @@ export function runWithUsers(seed: number, linesMax: number = 0): AuthRunResult 
   const model = new AuthModel(world.platform);
   world.rules.onDecided = (entry) => model.decided(entry);
   world.rules.onPosition = (id, state) => model.position(id, state);
-  const reader = new Reader(world, model);
+  const reader = new AuthReader(world, model);
   let failure: RunResult['failure'];
   try {
     new AuthRun(world, model).run(reader);
@@ -61,11 +61,11 @@ class AuthRun {
     world.onEnd = (member) => this.#nemesis.restartLater(member);
   }
 
-  run(reader: Reader): void {
+  run(reader: AuthReader): void {
     const world = this.#world;
     const { stormMs, electionTicks, tickMs } = world.scenario;
     const administrator = new Administrator(world, 'administrator');
-    const writers = Array.from({ length: WRITERS }, (_, index) => new Writer(world, index + 1));
+    const writers = Array.from({ length: WRITERS }, (_, index) => new AuthWriter(world, index + 1));
     const people = [administrator, ...writers];
     world.begin();
     administrator.start();

@@ -23,10 +23,10 @@ import {
 } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
-import { type Deployment, type History, Pod } from '../world/pod.js';
+import { type Deployment, type LogLineage, Pod } from '../world/pod.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
-import { Schedule } from '../world/schedule.js';
+import { EventQueue } from '../world/schedule.js';
 import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
 const FOUNDERS = 3;
@@ -61,13 +61,13 @@ export function runIdentities(seed: number, linesMax: number = 0): IdentityRunRe
 
 class IdentityRun implements Deployment {
   readonly scenario: Scenario;
-  readonly schedule = new Schedule();
+  readonly schedule = new EventQueue();
   readonly random: SeededRandom;
   readonly network: MemoryNetwork;
   readonly log: EventLog;
   readonly pods: readonly Pod[];
   readonly roundMs = 200;
-  readonly histories = new Map<string, History>();
+  readonly histories = new Map<string, LogLineage>();
   readonly #episode: Episode;
   readonly #choices: Stream;
   readonly #settings: Settings;
@@ -107,7 +107,7 @@ class IdentityRun implements Deployment {
     return { kind: 'alone', findings, isLastCall: rounds >= LAST_CALL_ROUNDS };
   }
 
-  bootstrapped(pod: Pod, clusterId: number): History {
+  bootstrapped(pod: Pod, clusterId: number): LogLineage {
     return this.#history(`cluster ${clusterId}`, this.histories.size > 0 && !pod.hasBelonged);
   }
 
@@ -173,7 +173,7 @@ class IdentityRun implements Deployment {
 
   /** All pods are restored with one list. Later the same commands are repeated, but one pod keeps its data directory. */
   #restoreTwice(): void {
-    const restore = (pods: readonly Pod[], history: History): void => {
+    const restore = (pods: readonly Pod[], history: LogLineage): void => {
       for (const pod of this.pods) pod.stop();
       for (const pod of pods) pod.wipe();
       for (const pod of pods) this.#restore(pod, this.pods, history, 'the same token');
@@ -190,7 +190,7 @@ class IdentityRun implements Deployment {
     restore(this.pods.slice(0, -1), this.#history('the second restore', true));
   }
 
-  #restore(pod: Pod, listed: readonly Pod[], history: History, token: string): void {
+  #restore(pod: Pod, listed: readonly Pod[], history: LogLineage, token: string): void {
     const ids = idsOf(
       token,
       listed.map(({ name, address }) => ({ name, peerUrls: [`http://${address}`] })),
@@ -209,7 +209,7 @@ class IdentityRun implements Deployment {
     pod.history = history;
   }
 
-  #history(name: string, isMistake: boolean): History {
+  #history(name: string, isMistake: boolean): LogLineage {
     const history = this.histories.get(name) ?? { name, isMistake };
     this.histories.set(name, history);
     return history;

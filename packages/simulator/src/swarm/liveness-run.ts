@@ -9,7 +9,7 @@ import type { AdminOperation, Result } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../checks/violation.js';
 import type { Life } from '../world/life.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import { drawChanceScenario, type FaultName, type Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
@@ -54,7 +54,7 @@ const LARGE_VALUE = new Uint8Array(17 * 1024);
 
 interface Call {
   readonly kind: (typeof KINDS)[number];
-  readonly member: Member;
+  readonly member: SimulatedMember;
   readonly life: Life | undefined;
   readonly sinceMs: number;
   result?: Result<unknown>;
@@ -155,7 +155,7 @@ class LivenessRun {
     this.#until(this.#random.between(1, 4), () => false);
   }
 
-  #healMajority(): readonly Member[] {
+  #healMajority(): readonly SimulatedMember[] {
     const world = this.#world;
     const majority = [...world.members];
     while (2 * (majority.length - 1) > world.members.length) majority.splice(this.#random.integer(majority.length), 1);
@@ -165,7 +165,7 @@ class LivenessRun {
     return majority;
   }
 
-  #awaitPending(majority: readonly Member[]): void {
+  #awaitPending(majority: readonly SimulatedMember[]): void {
     const { schedule } = this.#world;
     const healedMs = schedule.nowMs;
     const calls = this.#calls.filter((call) => majority.includes(call.member) && isPending(call));
@@ -184,11 +184,11 @@ class LivenessRun {
   }
 
   /** Tries the members in turn, as a client does. A healed member may stay cut off from a leader outside the majority. */
-  #serve(majority: readonly Member[], kind: Call['kind']): void {
+  #serve(majority: readonly SimulatedMember[], kind: Call['kind']): void {
     const { schedule } = this.#world;
     const endMs = schedule.nowMs + SERVE_ELECTIONS * this.#electionMs;
     for (let turn = 0; ; turn += 1) {
-      const call = this.#call(majority[turn % majority.length] as Member, kind);
+      const call = this.#call(majority[turn % majority.length] as SimulatedMember, kind);
       require(this.#awaitEnd([call]), 'pending call', () => describe(call));
       if (call.result?.ok === true) return;
       require(turn < majority.length || schedule.nowMs < endMs, 'liveness', () => `the majority serves no ${kind}`);
@@ -196,7 +196,7 @@ class LivenessRun {
     }
   }
 
-  #call(member: Member, kind: Call['kind']): Call {
+  #call(member: SimulatedMember, kind: Call['kind']): Call {
     const { schedule, platform, log } = this.#world;
     const call: Call = { kind, member, life: member.replica && member.life, sinceMs: schedule.nowMs };
     const done = (result: Result<unknown>): void => {

@@ -11,7 +11,7 @@
 import type { Replica } from '@quorate/replica/internal';
 import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/store';
 import { require } from '../checks/violation.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import type { Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
@@ -118,7 +118,7 @@ class MemoryRun {
     for (const resume of this.#resumes) if (random.chance(RESUME_CHANCE)) resume();
   }
 
-  #write(leader: Member): void {
+  #write(leader: SimulatedMember): void {
     const random = this.#random;
     const key = `key${random.integer(KEYS)}`;
     const operation: Command['operation'] = random.chance(DELETION_CHANCE)
@@ -135,7 +135,7 @@ class MemoryRun {
     if (!isTaken) this.#asked = undefined;
   }
 
-  #burst(leader: Member): void {
+  #burst(leader: SimulatedMember): void {
     const key = `key${this.#random.integer(KEYS)}`;
     for (let count = 0; count < BURST_WRITES; count++) {
       const data = encodeCommand(this.#world.platform, { operation: this.#computed(key), limits: undefined });
@@ -162,7 +162,7 @@ class MemoryRun {
   }
 
   /** Begins a list or a backup that is never read, or a watch that is read slowly or never. */
-  #read(member: Member): void {
+  #read(member: SimulatedMember): void {
     const { replica, life } = member;
     if (replica === undefined || life === undefined) return;
     const ended = (): void => {
@@ -189,7 +189,7 @@ function encoded(text: string): Uint8Array {
   return new TextEncoder().encode(text);
 }
 
-function check({ name, replica }: Member, mayBeFull: boolean): void {
+function check({ name, replica }: SimulatedMember, mayBeFull: boolean): void {
   if (replica === undefined) return;
   const { bytes, historyBytes, pinnedBytes, slabBytes } = replica.state.store;
   const figures = (): string =>

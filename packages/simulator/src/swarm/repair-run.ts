@@ -11,11 +11,11 @@
 import type { Replica } from '@quorate/replica/internal';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
 import { require } from '../checks/violation.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom, type Stream } from '../world/random.js';
 import type { Scenario } from '../world/scenario.js';
 import { World } from '../world/world.js';
-import { Membership } from './faults/membership.js';
+import { MembershipFaults } from './faults/membership.js';
 import { Nemesis } from './faults/nemesis.js';
 import { failureOf, plainScenarioOf, type RunResult } from './run.js';
 
@@ -77,7 +77,7 @@ class RepairRun {
   readonly counts = { damagedCopies: 0, repairs: 0, disarms: 0 };
   readonly #world: World;
   readonly #random: Stream;
-  readonly #membership: Membership;
+  readonly #membership: MembershipFaults;
   /** The highest index at which each member id has had the wrong value. */
   readonly #wrongUntil = new Map<number, number>();
   /** The revision of the planted value at each member id that has the right value now. */
@@ -89,7 +89,7 @@ class RepairRun {
   constructor(world: World) {
     this.#world = world;
     this.#random = world.random.stream('repairs');
-    this.#membership = new Membership(world, this.#random);
+    this.#membership = new MembershipFaults(world, this.#random);
   }
 
   run(): void {
@@ -124,7 +124,7 @@ class RepairRun {
     return false;
   }
 
-  #observe(member: Member): void {
+  #observe(member: SimulatedMember): void {
     const { replica, memberId } = member;
     if (replica === undefined) return;
     const { directory, appliedIndex } = replica.state;
@@ -156,7 +156,7 @@ class RepairRun {
 
   get #isWhole(): boolean {
     const { config, members } = this.#world;
-    const isVoter = ({ memberId, replica }: Member): boolean =>
+    const isVoter = ({ memberId, replica }: SimulatedMember): boolean =>
       replica?.hasHalted === false && config?.voters.includes(memberId) === true;
     return config?.voters.length === members.length && members.every(isVoter);
   }
@@ -175,9 +175,9 @@ class RepairRun {
   *#operate(): Steps {
     const world = this.#world;
     const random = this.#random;
-    const lag = (member: Member): Steps => this.#lag(member);
-    const fillUnseen = (member: Member): Steps => this.#fillUnseen(member);
-    const replaceDisk = (member: Member): Steps => this.#replaceDisk(member);
+    const lag = (member: SimulatedMember): Steps => this.#lag(member);
+    const fillUnseen = (member: SimulatedMember): Steps => this.#fillUnseen(member);
+    const replaceDisk = (member: SimulatedMember): Steps => this.#replaceDisk(member);
     const acts = [
       lag,
       lag,
@@ -212,7 +212,7 @@ class RepairRun {
   }
 
   /** Keeps a member down, and writes until the leader's log lacks that member's next entry. */
-  *#outrun(member: Member): Steps {
+  *#outrun(member: SimulatedMember): Steps {
     const world = this.#world;
     const lastIndex = world.leader?.replica?.raft.lastIndex ?? 0;
     member.keepDown(true);
@@ -222,13 +222,13 @@ class RepairRun {
     });
   }
 
-  *#lag(member: Member): Steps {
+  *#lag(member: SimulatedMember): Steps {
     yield* this.#outrun(member);
     bringUp([member]);
   }
 
   /** Lets a member catch up while most others are down, so that the leader has to send its state unchecked. */
-  *#fillUnseen(member: Member): Steps {
+  *#fillUnseen(member: SimulatedMember): Steps {
     const world = this.#world;
     yield* this.#outrun(member);
     const { leader, members } = world;
@@ -241,7 +241,7 @@ class RepairRun {
   }
 
   /** A repair that begins now would be a second lost disk, so the operator waits for a running check. */
-  *#replaceDisk(member: Member): Steps {
+  *#replaceDisk(member: SimulatedMember): Steps {
     const isCalm = (): boolean => this.#isWhole && this.#world.members.every(({ replica }) => !replica?.checks.isBusy);
     yield* this.#wait(2, isCalm);
     if (isCalm()) this.#membership.wipe(member);
@@ -284,7 +284,7 @@ class RepairRun {
   }
 }
 
-function bringUp(members: readonly Member[]): void {
+function bringUp(members: readonly SimulatedMember[]): void {
   for (const member of members) {
     member.keepDown(false);
     member.start();

@@ -9,12 +9,12 @@ import { checkRevisions, describeOperation, type Operation } from '../checks/his
 import { checkKey } from '../checks/linearizability.js';
 import { PastReads } from '../checks/past.js';
 import { require, Violation } from '../checks/violation.js';
-import type { Member } from '../world/member.js';
+import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom } from '../world/random.js';
 import { drawScenario, type Scenario, withSessionsByChance } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
-import { Client } from './clients/client.js';
+import { SimulatedClient } from './clients/client.js';
 import type { Guests } from './clients/guests.js';
 import { Lister } from './clients/lister.js';
 import { Prober } from './clients/prober.js';
@@ -126,7 +126,7 @@ class Run {
   readonly #world: World;
   readonly #nemesis: Nemesis;
   readonly #history: Operation[] = [];
-  readonly #clients: Client[] = [];
+  readonly #clients: SimulatedClient[] = [];
   readonly #past: PastReads;
   readonly #work: StoreWork | undefined;
   readonly #sessions: SessionWork | undefined;
@@ -203,7 +203,7 @@ class Run {
   }
 
   /** The current members, including any added during the run. */
-  get #members(): readonly Member[] {
+  get #members(): readonly SimulatedMember[] {
     return this.#world.members.filter((member) => !member.removed);
   }
 
@@ -211,7 +211,7 @@ class Run {
     const world = this.#world;
     world.begin();
     for (let i = 1; i <= this.#scenario.clients; i += 1) {
-      const client = new Client(world, i, this.#history, this.#past, this.#sessions?.draw());
+      const client = new SimulatedClient(world, i, this.#history, this.#past, this.#sessions?.draw());
       this.#clients.push(client);
       client.start();
     }
@@ -278,7 +278,7 @@ class Run {
     const timeoutMs = this.#recoveryMs;
     const clients = members.map(
       (member, i) =>
-        new Client(world, 100 + i, this.#history, this.#past, this.#sessions?.plain, { member, timeoutMs }),
+        new SimulatedClient(world, 100 + i, this.#history, this.#past, this.#sessions?.plain, { member, timeoutMs }),
     );
     for (const client of clients) client.start();
     // Ignore removed members. A removal that was requested during fault injection may take effect only now.

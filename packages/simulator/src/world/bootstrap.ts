@@ -12,15 +12,15 @@ import type {
 } from '@quorate/replica/internal';
 import type { Life } from './life.js';
 import type { SeededRandom, Stream } from './random.js';
-import type { Consultation, Founding, Resident } from './resident.js';
-import type { Schedule } from './schedule.js';
+import type { BootstrapStrategy, Consultation, Resident } from './resident.js';
+import type { EventQueue } from './schedule.js';
 
 /** Upper bound for randomly generated ids. */
 const IDS = 2 ** 32;
 
 /** The parts of the simulation needed to bootstrap a cluster. */
 export interface BootstrapWorld {
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly random: SeededRandom;
   readonly members: readonly Resident[];
   readonly hasCluster: boolean;
@@ -31,7 +31,7 @@ export interface BootstrapWorld {
  * Bootstrap strategy in which the first member creates the cluster and the others join it. If a cluster already exists, the first member
  * joins too.
  */
-export class LoneBootstrap implements Founding {
+export class LoneBootstrap implements BootstrapStrategy {
   readonly #world: BootstrapWorld;
 
   constructor(world: BootstrapWorld) {
@@ -73,7 +73,7 @@ const OPERATOR_MS = 2_000;
 export const BOOTSTRAP_TIMES: NonNullable<BootOptions['times']> = { lastCallMs: 200, pauseMs: 50, pauseMaxMs: 50 };
 
 /** Bootstrap strategy in which all initial members create the cluster together. */
-export class CommonBootstrap implements Founding {
+export class CommonBootstrap implements BootstrapStrategy {
   protected readonly world: BootstrapWorld;
   protected readonly list: BootstrapList;
   readonly #random: Stream;

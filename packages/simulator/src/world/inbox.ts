@@ -16,7 +16,7 @@ export type Deliver = (from: MemberId, channel: Channel, bytes: Uint8Array) => v
 /** Maximum number of frames recorded for replay. */
 const REMEMBERED_MAX = 256;
 
-export class Inbox {
+export class FrameInbox {
   readonly #deliver: Deliver;
   #isDelayed: ((from: MemberId, channel: Channel) => boolean) | undefined;
   readonly #delayed: Frame[] = [];

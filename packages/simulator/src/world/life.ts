@@ -1,7 +1,7 @@
 /** The state of one member process, from start to exit. Each restart creates a new Life object. */
 import type { MemberId } from '@quorate/raft';
 import type { Driver, MemoryEndpoint, Replica } from '@quorate/replica/internal';
-import type { Inbox } from './inbox.js';
+import type { FrameInbox } from './inbox.js';
 
 /** A part of a member's process that runs beside its replica: the backup. */
 export interface Companion {
@@ -19,7 +19,7 @@ export class Life {
   driver: Driver | undefined;
   companion: Companion | undefined;
   endpoint: MemoryEndpoint | undefined;
-  inbox: Inbox | undefined;
+  inbox: FrameInbox | undefined;
   /** True once the process has ended. Its frames, disk operations and responses are then dropped. */
   over = false;
   /** True while the member's code is executing. */

@@ -3,7 +3,7 @@
  * the member's skewed clock.
  */
 import type { EventLoop, Timer } from '@quorate/replica/internal';
-import type { Schedule } from './schedule.js';
+import type { EventQueue } from './schedule.js';
 
 /** Extra delay for every timer. Without it, a zero-delay timer that restarts itself would keep virtual time from advancing. */
 const TIMER_LATE_MS = 0.001;
@@ -20,12 +20,12 @@ export interface LoopOwner {
 }
 
 export class MemberLoop implements EventLoop {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   readonly #owner: LoopOwner;
   /** Virtual milliseconds that pass per millisecond on the member's clock. */
   readonly #rate: number;
 
-  constructor(schedule: Schedule, owner: LoopOwner, rate: number) {
+  constructor(schedule: EventQueue, owner: LoopOwner, rate: number) {
     this.#schedule = schedule;
     this.#owner = owner;
     this.#rate = rate;

@@ -34,7 +34,7 @@ import { SharedDirectory } from './devices/shared-directory.js';
 import { SkewedClock } from './devices/skewed-clock.js';
 import { Stall } from './devices/stall.js';
 import { wrongCalendar } from './devices/wrong-calendar.js';
-import { Inbox } from './inbox.js';
+import { FrameInbox } from './inbox.js';
 import { Life } from './life.js';
 import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
@@ -54,7 +54,7 @@ class DirectoryRefused extends Error {}
 /** The injected dependencies of one member process, except the network. */
 type LifeSeams = Omit<ConstructorParameters<typeof Driver>[1], 'network'>;
 
-export class Member implements Resident {
+export class SimulatedMember implements Resident {
   readonly name: string;
   readonly #world: Surroundings;
   readonly #random: SeededRandom;
@@ -124,7 +124,7 @@ export class Member implements Resident {
     return this.#isStray ? undefined : this.#life?.replica;
   }
 
-  get inbox(): Inbox | undefined {
+  get inbox(): FrameInbox | undefined {
     return this.#life?.inbox;
   }
 
@@ -512,7 +512,7 @@ export class Member implements Resident {
 
   #input(life: Life): NetworkInput {
     const { log } = this.#world;
-    const inbox = new Inbox((from, channel, frame) => {
+    const inbox = new FrameInbox((from, channel, frame) => {
       if (life.over) return;
       log.record('frame', this.name, frame.length, () => this.#world.describeFrame(from, life.memberId, frame));
       const kept = reportFrameKind(frame) && frame.slice();

@@ -38,12 +38,12 @@ import { MemberLoop } from './member-loop.js';
 import { replicaOptions } from './member-options.js';
 import type { SeededRandom } from './random.js';
 import type { Scenario } from './scenario.js';
-import type { Schedule } from './schedule.js';
+import type { EventQueue } from './schedule.js';
 
 /** The parts of a run that a pod uses. */
 export interface Deployment {
   readonly scenario: Scenario;
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly random: SeededRandom;
   readonly network: MemoryNetwork;
   readonly log: EventLog;
@@ -55,11 +55,11 @@ export interface Deployment {
   /** The pod's settings with its findings. */
   planOf(pod: Pod, self: Cofounder, findings: readonly Finding[], rounds: number): BootstrapPlan;
   /** Returns the history that begins when `pod` bootstraps this cluster. */
-  bootstrapped(pod: Pod, clusterId: number): History;
+  bootstrapped(pod: Pod, clusterId: number): LogLineage;
 }
 
 /** The simulator's own name for one sequence of log entries. Cluster ids cannot serve, because the run tests them. */
-export interface History {
+export interface LogLineage {
   readonly name: string;
   /** True if an operator has left the members no way to know of another cluster, so that they can only notice it afterwards. */
   readonly isMistake: boolean;
@@ -71,7 +71,7 @@ interface Process {
   /** The view with which the process answers other bootstrap members. */
   view?: PeerView;
   /** The history that the process has been admitted to. */
-  joined?: History | undefined;
+  joined?: LogLineage | undefined;
   booted?: Booted;
   driver?: Driver;
   endpoint?: MemoryEndpoint;
@@ -89,7 +89,7 @@ export class Pod {
   #isForced = false;
   disk: MemoryDisk;
   /** The history in the data directory, if any. */
-  history: History | undefined;
+  history: LogLineage | undefined;
   /** True from the pod's first membership until an operator wipes its disk. */
   hasBelonged = false;
 
@@ -140,7 +140,7 @@ export class Pod {
   }
 
   /** Restarts the pod with `--force-new-cluster`, and leaves the flag on. */
-  force(history: History): void {
+  force(history: LogLineage): void {
     this.stop();
     this.#isForced = true;
     this.history = history;

@@ -1,5 +1,5 @@
 /** Tracks which release each simulated member runs. A change takes effect at the member's next start. */
-import { FIRST_VERSION, VERSIONS, type Versions } from '@quorate/replica/internal';
+import { FIRST_VERSION, VERSIONS, type VersionRange } from '@quorate/replica/internal';
 
 /** The version ranges that three releases support: 0.1.0, the current release and a hypothetical future release. */
 const RELEASES = [FIRST_VERSION, VERSIONS, { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 }] as const;
@@ -12,7 +12,7 @@ interface Named {
 
 export class Releases {
   readonly #first: number;
-  readonly #oldest: Versions;
+  readonly #oldest: VersionRange;
   readonly #changed = new Map<string, number>();
 
   /** If `isUpgraded` is true, members start on the oldest release so that the run can upgrade them. `oldestVersion` replaces 0.1.0 by a later release. */
@@ -26,9 +26,9 @@ export class Releases {
     return this.#changed.get(name) ?? this.#first;
   }
 
-  versionsOf(member: Named): Versions {
+  versionsOf(member: Named): VersionRange {
     const release = this.of(member);
-    return release === 0 ? this.#oldest : (RELEASES[release] as Versions);
+    return release === 0 ? this.#oldest : (RELEASES[release] as VersionRange);
   }
 
   change({ name }: Named, release: number): void {

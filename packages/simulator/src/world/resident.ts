@@ -4,7 +4,7 @@ import type {
   AdminAnswer,
   Beginning,
   BootAnswer,
-  Caller,
+  CallingPeer,
   Driver,
   MemoryDisk,
   MemoryNetwork,
@@ -19,7 +19,7 @@ import type { Companion, Life } from './life.js';
 import type { SeededRandom, Stream } from './random.js';
 import type { Releases } from './releases.js';
 import type { FaultName, Scenario } from './scenario.js';
-import type { Schedule } from './schedule.js';
+import type { EventQueue } from './schedule.js';
 import type { Tamper } from './tamper.js';
 
 /** How a member crashes. `torn` is a special power loss in which only a prefix of the unsynced writes reaches the disk. */
@@ -52,7 +52,7 @@ export interface StartedProcess {
 export type Consultation = Extract<WaitingStep, { readonly kind: 'consult' }>;
 
 /** A strategy for bootstrapping the cluster. */
-export interface Founding {
+export interface BootstrapStrategy {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /**
@@ -75,13 +75,13 @@ export interface Founding {
 export interface Surroundings {
   readonly scenario: Scenario;
   readonly tamper: Tamper;
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly network: MemoryNetwork;
   readonly rules: ClusterRules;
   readonly platform: Platform;
-  readonly founding: Founding;
+  readonly founding: BootstrapStrategy;
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
@@ -107,6 +107,6 @@ export interface Surroundings {
    */
   losesAnswer(member: Resident): boolean;
   /** Returns a peer that is trying to connect to `member`, if any. */
-  callerOf(member: Resident): Caller | undefined;
+  callerOf(member: Resident): CallingPeer | undefined;
   describeFrame(from: number, to: number, frame: Uint8Array): string;
 }

@@ -23,14 +23,14 @@ const SAVED = { clusterId: 1, memberId: 1, term: 2, index: 3 };
 const MISTAKE_CHANCE = 0.3;
 const BUMP_MAX = 1_000;
 
-export interface RestoredMember {
+export interface MemberToRestore {
   readonly name: string;
   readonly address: string;
   readonly disk: MemoryDisk;
   start(): void;
 }
 
-export function restoreMembers(scenario: Scenario, random: Stream, members: readonly RestoredMember[]): void {
+export function restoreMembers(scenario: Scenario, random: Stream, members: readonly MemberToRestore[]): void {
   const listed = members.map(({ name, address }) => ({ name, peerUrls: [`http://${address}`] }));
   const idsWith = (bumpRevision: number): StaticIds =>
     idsOf(restoredToken('restored', { ...SAVED, bumpRevision }), listed);
@@ -44,7 +44,7 @@ export function restoreMembers(scenario: Scenario, random: Stream, members: read
   }
 }
 
-function restoreOne(scenario: Scenario, member: RestoredMember, ids: StaticIds, bumpRevision: number): void {
+function restoreOne(scenario: Scenario, member: MemberToRestore, ids: StaticIds, bumpRevision: number): void {
   const recorded = ids.members.map(recordOf);
   const memberId = recorded.find(({ name }) => name === member.name)?.id ?? 0;
   const identity = { clusterId: ids.clusterId, memberId, name: member.name, instance: member.name };

@@ -7,7 +7,7 @@ interface Scheduled extends HeapItem {
   readonly run: () => void;
 }
 
-export class Schedule {
+export class EventQueue {
   readonly #heap = new Heap<Scheduled>(isBefore);
   #nowMs = 0;
   #sequence = 0;

@@ -4,7 +4,7 @@ import {
   type AddRequest,
   type AdminAnswer,
   Arena,
-  type Caller,
+  type CallingPeer,
   decodePeerMessage,
   MemoryDisk,
   MemoryNetwork,
@@ -19,13 +19,13 @@ import { Values } from '../checks/values.js';
 import { require } from '../checks/violation.js';
 import { CommonBootstrap, ListedBootstrap, LoneBootstrap } from './bootstrap.js';
 import { EventLog } from './event-log.js';
-import { Member } from './member.js';
+import { SimulatedMember } from './member.js';
 import { SeededRandom, type Stream } from './random.js';
 import { Releases } from './releases.js';
-import type { CrashKind, Founding, Resident, Surroundings } from './resident.js';
+import type { BootstrapStrategy, CrashKind, Resident, Surroundings } from './resident.js';
 import { restoreMembers } from './restoring.js';
 import type { FaultName, Scenario } from './scenario.js';
-import { Schedule } from './schedule.js';
+import { EventQueue } from './schedule.js';
 import type { Tamper } from './tamper.js';
 
 export interface WorldOptions {
@@ -42,7 +42,7 @@ const LOST_ANSWER_CHANCE = 0.3;
 export class World implements Surroundings {
   readonly scenario: Scenario;
   readonly tamper: Tamper;
-  readonly schedule: Schedule = new Schedule();
+  readonly schedule: EventQueue = new EventQueue();
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly network: MemoryNetwork;
@@ -51,8 +51,8 @@ export class World implements Surroundings {
   readonly oracle: Oracle | undefined;
   readonly platform: Platform = nodePlatform;
   readonly values: Values = new Values();
-  readonly members: Member[] = [];
-  readonly founding: Founding;
+  readonly members: SimulatedMember[] = [];
+  readonly founding: BootstrapStrategy;
   readonly releases: Releases;
   /** Random choices about the signs that a process is gone. */
   readonly signs: Stream;
@@ -66,9 +66,9 @@ export class World implements Surroundings {
   crashes = 0;
   jumpedMs = 0;
   /** Called when a member's process ends. */
-  onEnd: (member: Member) => void = () => {};
+  onEnd: (member: SimulatedMember) => void = () => {};
   /** Called after onEnd, with the id that the process had. */
-  onGone: (member: Member, id: number) => void = () => {};
+  onGone: (member: SimulatedMember, id: number) => void = () => {};
   /** Called when a member learns its id, which may differ from its id before the restart. */
   onIdentified: () => void = () => {};
   accompany: Surroundings['accompany'];
@@ -91,9 +91,9 @@ export class World implements Surroundings {
     this.founding = this.#makeFounding();
   }
 
-  #makeFounding(): Founding {
+  #makeFounding(): BootstrapStrategy {
     const { founding, members } = this.scenario;
-    if (founding === 'listed') return new ListedBootstrap(this, this.members[0] as Member);
+    if (founding === 'listed') return new ListedBootstrap(this, this.members[0] as SimulatedMember);
     // A one-member cluster uses LoneBootstrap even if the scenario asks for CommonBootstrap. CommonBootstrap needs peers: only they can
     // tell a member that has lost its disk that the cluster already exists (docs/internals/decisions/0010). The fault plan
     // `forgetful-founder` tests the case of a sole bootstrap member that loses its disk.
@@ -151,8 +151,8 @@ export class World implements Surroundings {
     this.#arena.release();
   }
 
-  addMember(): Member {
-    const member = new Member(this, `n${this.members.length + 1}`);
+  addMember(): SimulatedMember {
+    const member = new SimulatedMember(this, `n${this.members.length + 1}`);
     this.members.push(member);
     return member;
   }
@@ -218,7 +218,7 @@ export class World implements Surroundings {
   }
 
   #askOne(
-    asked: Member,
+    asked: SimulatedMember,
     asking: Resident,
     request: AddRequest,
     answer: (result: AdminAnswer | undefined) => void,
@@ -236,20 +236,20 @@ export class World implements Surroundings {
     return isPlanned && this.callerOf(member) !== undefined && this.#choices.chance(LOST_ANSWER_CHANCE);
   }
 
-  callerOf({ address }: Resident): Caller | undefined {
+  callerOf({ address }: Resident): CallingPeer | undefined {
     const from = this.members.find(({ replica }) => replica?.peers.some((peer) => peer.address === address) === true);
     return from && { clusterId: this.#clusterId, from: from.memberId };
   }
 
   // ---- global view ------------------------------------------------------------------------------------------------
 
-  get upMembers(): readonly Member[] {
+  get upMembers(): readonly SimulatedMember[] {
     return this.members.filter((member) => member.isUp);
   }
 
   /** The leader with the highest term, if any. */
-  get leader(): Member | undefined {
-    let leader: Member | undefined;
+  get leader(): SimulatedMember | undefined {
+    let leader: SimulatedMember | undefined;
     for (const member of this.members) {
       const raft = member.replica?.raft;
       if (raft?.role === 'leader' && raft.term > (leader?.replica?.raft.term ?? 0)) leader = member;

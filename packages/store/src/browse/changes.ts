@@ -3,7 +3,7 @@ import { compareBytes } from '../bytes/bytes.js';
 import { type Interval, KeyRanges, keyInterval, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
+import { type BrowseBounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
 /** Most keys that a ChangedRevision names. */
 const NAMED_KEYS_MAX = 5;
@@ -26,7 +26,7 @@ export interface ChangedRevision {
   readonly keys: readonly ChangedKey[];
 }
 
-export interface ChangesQuery extends Bounds {
+export interface ChangesQuery extends BrowseBounds {
   /** The newest revision to list. */
   readonly through: number;
   /** The newest revision to leave out, or 0. */
@@ -102,7 +102,7 @@ function changedKey({ keyspace: { record, versions } }: BrowseView, version: Ver
   return { key: versions.key(version), change, bytes: record.valueLength };
 }
 
-export interface DifferenceQuery extends Bounds {
+export interface DifferenceQuery extends BrowseBounds {
   /** Sorted, without overlaps. */
   readonly intervals: readonly Interval[];
   /** The two revisions, in any order. */
@@ -139,7 +139,7 @@ export function* compareRevisions(view: BrowseView, query: DifferenceQuery): Sli
   return { differences, next };
 }
 
-type Comparison = Omit<DifferenceQuery, keyof Bounds>;
+type Comparison = Omit<DifferenceQuery, keyof BrowseBounds>;
 
 export interface DifferenceVisitor {
   /** Returns false to end the walk before this key. */

@@ -3,7 +3,14 @@ import { keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, SEEK_WORK, type Sliced } from './view.js';
+import {
+  type BrowseBounds,
+  type BrowseView,
+  BYTES_PER_WORK,
+  RESULT_KEY_BYTES_MAX,
+  SEEK_WORK,
+  type Sliced,
+} from './view.js';
 
 export interface Folder {
   readonly prefix: Key;
@@ -11,7 +18,7 @@ export interface Folder {
   readonly keys: number | undefined;
 }
 
-export interface FolderQuery extends Bounds {
+export interface FolderQuery extends BrowseBounds {
   readonly prefix: Key;
   /** None may be empty. Without separators, there are no folders. */
   readonly separators: readonly Key[];

@@ -2,13 +2,13 @@
 import { prefixInterval } from '../keyspace/key-ranges.js';
 import { NO_VERSION } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
-import { type Bounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
+import { type BrowseBounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
 /** Bytes of a long key or value that are searched at once. A text of 256 bytes that nearly matches everywhere then takes a millisecond. */
 const WINDOW_BYTES = 4096;
 const CHARACTER_BYTES_MAX = 4;
 
-export interface SearchQuery extends Bounds {
+export interface SearchQuery extends BrowseBounds {
   readonly prefix: Key;
   /** Well-formed and not empty. */
   readonly text: string;

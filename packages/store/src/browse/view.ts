@@ -39,7 +39,7 @@ export const RESULT_KEY_BYTES_MAX: number = 1024 * 1024;
 export type Sliced<Result> = Generator<void, Result, void>;
 
 /** The bounds of one call. */
-export interface Bounds {
+export interface BrowseBounds {
   /** Maximum number of results. */
   readonly limit: number;
   /** Work after which the call returns a cursor, however few results it has. */

@@ -28,7 +28,7 @@ export interface HistoryScan {
   next(versionsMax: number): readonly StoreEvent[] | undefined;
 }
 
-export interface HistoryOptions {
+export interface HistoryScanOptions {
   /** Whether events include the key's previous value. Default true. */
   readonly previous?: boolean;
   /** The scan stops before a revision with more events than this. Default: no limit. */
@@ -45,7 +45,7 @@ export function historyScan(
   range: KeyRange,
   fromRevision: number,
   toRevision: number,
-  options: HistoryOptions = {},
+  options: HistoryScanOptions = {},
 ): HistoryScan {
   return new Scan(history, range, fromRevision - 1, toRevision, options);
 }
@@ -56,7 +56,7 @@ export function* revisionInSlices(
   range: KeyRange,
   revision: number,
   changesMax: number,
-  options: HistoryOptions,
+  options: HistoryScanOptions,
 ): Generator<readonly StoreEvent[], void> {
   const reader = new EventReader(history, range, options);
   const cursor = history.keyspace.changes.cursor(revision, range, revision);
@@ -80,7 +80,7 @@ class Scan implements HistoryScan {
   #revision: number;
   isAtOversized = false;
 
-  constructor(history: History, range: KeyRange, revision: number, toRevision: number, options: HistoryOptions) {
+  constructor(history: History, range: KeyRange, revision: number, toRevision: number, options: HistoryScanOptions) {
     this.#history = history;
     this.#reader = new EventReader(history, range, options);
     this.#range = range;
@@ -130,10 +130,10 @@ class EventReader {
   readonly #history: History;
   readonly #range: KeyRange;
   readonly #withPrevious: boolean;
-  readonly #isWanted: HistoryOptions['isWanted'];
+  readonly #isWanted: HistoryScanOptions['isWanted'];
   readonly #record: RecordReader;
 
-  constructor(history: History, range: KeyRange, options: HistoryOptions) {
+  constructor(history: History, range: KeyRange, options: HistoryScanOptions) {
     this.#history = history;
     this.#range = range;
     this.#withPrevious = options.previous ?? true;

@@ -10,7 +10,7 @@ import type { Platform } from '../model/platform.js';
 import type { LeaseKeys } from '../model/types.js';
 import { type Key, type KeyRange, type KeyValue, type LeaseId, NO_LEASE } from '../model/types.js';
 import { KeyTable, PACKED_BYTES_MAX } from './key-table.js';
-import { Leases } from './leases.js';
+import { LeaseTable } from './leases.js';
 import { MARKERS } from './marker-account.js';
 import { Pins } from './pins.js';
 import { RECORD_HEADER_BYTES_MAX, RecordReader, writeRecord } from './record.js';
@@ -38,7 +38,7 @@ export class Keyspace {
   readonly keys: KeyTable;
   readonly slabs: Slabs;
   readonly versions: Versions;
-  readonly leases: Leases;
+  readonly leases: LeaseTable;
   readonly slots: SlotIndexes = new SlotIndexes(this);
   readonly pins: Pins = new Pins();
   changes: RevisionIndex = new RevisionIndex();
@@ -89,7 +89,7 @@ export class Keyspace {
     this.heapLimitBytes = platform.heapBytes ?? Number.POSITIVE_INFINITY;
     this.slabs = new Slabs(platform, slabBytes);
     this.keys = new KeyTable(platform);
-    this.leases = new Leases(platform, this.keys);
+    this.leases = new LeaseTable(platform, this.keys);
     this.versions = new Versions(this.slabs, this.keys);
     this.tree = new Tree(this.versions);
     this.record = new RecordReader(this.versions);

@@ -33,7 +33,7 @@ import { SortedKeys } from './sorted-keys.js';
 
 /** Longest time to live, in seconds [E27]. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Maximum number of leases that count (Leases.countedAt()). */
+/** Maximum number of leases that count (LeaseTable.countedAt()). */
 export const LEASES_MAX = 1_000_000;
 
 /** Estimated memory per lease that is not packed and per key attached to it, in bytes. */
@@ -69,7 +69,7 @@ class KeySet {
   }
 }
 
-export class Leases {
+export class LeaseTable {
   readonly #keys: KeyTable;
   readonly #listedMax: number;
   readonly #rows: LeaseRows<KeySet>;

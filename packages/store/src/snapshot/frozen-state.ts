@@ -3,7 +3,7 @@ import type { Node } from '../keyspace/tree.js';
 import type { Versions } from '../keyspace/versions.js';
 
 /** A point-in-time state of the store, as read by a frozen view or by a hash computation. */
-export interface FrozenState {
+export interface FrozenStoreState {
   readonly root: Node;
   readonly versions: Versions;
   readonly revision: number;

@@ -40,8 +40,8 @@ import type { Platform } from '../model/platform.js';
 import type { Alarm, DateMark, ErrorResponse, LeaseInfo, RangeOperation, RangeResponse } from '../model/types.js';
 import { readRange } from '../read/range.js';
 import { type ControlState } from '../write/control.js';
-import { type DateEntries, encodeDates } from '../write/revision-dates.js';
-import type { FrozenState } from './frozen-state.js';
+import { type DateColumns, encodeDates } from '../write/revision-dates.js';
+import type { FrozenStoreState } from './frozen-state.js';
 import { type OrderedVersions, orderVersions } from './version-order.js';
 
 export const SNAPSHOT_MAGIC: readonly number[] = [0x51, 0x53, 0x54, 0x52];
@@ -77,13 +77,13 @@ const HASH_SLICE_BYTES = 256 * 1024;
  */
 const SLICE_STEPS_MAX = 8192;
 
-export interface SnapshotState extends FrozenState {
+export interface SnapshotState extends FrozenStoreState {
   readonly control: ControlState;
 }
 
 /** Writes the entries of a state, item by item, into arrays that the caller provides. */
 class EntryStream {
-  readonly #state: FrozenState;
+  readonly #state: FrozenStoreState;
   readonly #record: RecordReader;
   readonly #cursor: Cursor;
   /** Whether the key of #version has yet to be written. */
@@ -96,7 +96,7 @@ class EntryStream {
   entries = 0;
   live = 0;
 
-  constructor(state: FrozenState) {
+  constructor(state: FrozenStoreState) {
     this.#state = state;
     this.#record = new RecordReader(state.versions);
     this.#cursor = new Cursor(state.root, state.versions, EVERY_KEY);
@@ -195,7 +195,7 @@ export interface StateHeader {
   readonly compactRevision: number;
   /** Number of leases. */
   readonly leases: number;
-  readonly revisionDates: DateEntries;
+  readonly revisionDates: DateColumns;
   /** See ControlState.sessions. */
   readonly sessions: Uint8Array;
 }
@@ -249,7 +249,7 @@ export function encodeStateTrailer(platform: Platform, entries: number, live: nu
   return view(bytes, 0, end + CRC_BYTES);
 }
 
-function refuseReleased(state: FrozenState): void {
+function refuseReleased(state: FrozenStoreState): void {
   if (state.isReleased()) throw new Error('a released view of the store was read');
 }
 
@@ -412,7 +412,7 @@ export interface StoreHash {
  */
 export class StateHasher {
   readonly #platform: Platform;
-  readonly #state: FrozenState;
+  readonly #state: FrozenStoreState;
   readonly #revision: number;
   readonly #release: (() => void) | undefined;
   readonly #entries: EntryStream;
@@ -420,7 +420,7 @@ export class StateHasher {
   #checksum = 0;
 
   /** The caller must validate `revision`; 0 or less is the latest. `release` releases the frozen view. */
-  constructor(platform: Platform, state: FrozenState, revision: number, release?: () => void) {
+  constructor(platform: Platform, state: FrozenStoreState, revision: number, release?: () => void) {
     this.#platform = platform;
     this.#state = state;
     this.#revision = revision <= 0 ? state.revision : revision;

@@ -5,7 +5,7 @@
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import { RecordReader } from '../keyspace/record.js';
 import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
-import type { FrozenState } from './frozen-state.js';
+import type { FrozenStoreState } from './frozen-state.js';
 
 /** Number of versions that are handled between two pauses: one to two milliseconds of work. */
 const SLICE_STEPS = 8192;
@@ -18,12 +18,12 @@ export class OrderedVersions {
   readonly record: RecordReader;
   isDelete = false;
   keyBytes = 0;
-  readonly #state: FrozenState;
+  readonly #state: FrozenStoreState;
   readonly #versions: Int32Array;
   readonly #places: Uint32Array;
   #version: Version = NO_VERSION;
 
-  constructor(state: FrozenState, versions: Int32Array, places: Uint32Array) {
+  constructor(state: FrozenStoreState, versions: Int32Array, places: Uint32Array) {
     this.count = versions.length;
     this.record = new RecordReader(state.versions);
     this.#state = state;
@@ -48,7 +48,7 @@ export class OrderedVersions {
 }
 
 /** Sorts the visible versions, and pauses after each slice of work. The view must not be released before the last use of the result. */
-export function* orderVersions(state: FrozenState): Generator<void, OrderedVersions> {
+export function* orderVersions(state: FrozenStoreState): Generator<void, OrderedVersions> {
   // The first walk only counts, because growing the arrays would copy them within one slice.
   let count = 0;
   yield* walk(state, () => void count++);
@@ -92,7 +92,7 @@ export function* sortedPlaces(
   return places;
 }
 
-function* walk(state: FrozenState, visit: (version: Version) => void): Generator<void, void> {
+function* walk(state: FrozenStoreState, visit: (version: Version) => void): Generator<void, void> {
   const { versions, revision, compactRevision } = state;
   let steps = 0;
   for (const cursor = new Cursor(state.root, versions, EVERY_KEY); cursor.version !== NO_VERSION; cursor.next()) {

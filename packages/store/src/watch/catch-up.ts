@@ -29,7 +29,7 @@ import type { Key } from '../model/types.js';
 import type { Store } from '../store.js';
 import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.js';
 import type { WatchEvent, WatchLimits } from './types.js';
-import { type HubWatcher, type Match, WatcherSet } from './watcher-set.js';
+import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js';
 
 /** A cost in steps that ends the current poll. */
 const ALL_STEPS = Number.POSITIVE_INFINITY;
@@ -44,7 +44,7 @@ export interface CatchUpOwner extends LargeRevisionOwner {
   frontier(): number;
   synced(): WatcherSet;
   /** Calls the watcher's sink with the undelivered events that pass the watcher's filter. */
-  hand(watcher: HubWatcher, match: Match, through: number): void;
+  hand(watcher: HubWatcher, match: GroupEvents, through: number): void;
   /** Reports that the watcher has entered the synced set. */
   caughtUp(watcher: HubWatcher): void;
 }
@@ -61,7 +61,7 @@ interface Reading {
 
 /** A batch of events from one read of the history. Each matching watcher receives the batch in a single call. */
 interface Call {
-  readonly matches: readonly Match[];
+  readonly matches: readonly GroupEvents[];
   /** Last revision in the batch. */
   readonly through: number;
   /** Index in Reading.events just past this batch. */

@@ -33,7 +33,7 @@ import {
   type WatchStats,
 } from './types.js';
 import { WaitQueues } from './wait-queues.js';
-import { HubWatcher, type Match, type WatcherOwner, WatcherSet } from './watcher-set.js';
+import { type GroupEvents, HubWatcher, type WatcherOwner, WatcherSet } from './watcher-set.js';
 
 /**
  * Maximum encoded size of a merged batch of events. Larger batches would span several HTTP/2 frames, which is slower than sending two
@@ -432,7 +432,7 @@ export class WatchHub {
    * - The watcher's `next` revision is advanced before the call, so no event is repeated, whatever the sink does.
    * - If the sink is full, the watcher is paused. Its events are not buffered, so no buffer can overflow and lose them [B74].
    */
-  #hand(watcher: HubWatcher, { selection }: Match, through: number): void {
+  #hand(watcher: HubWatcher, { selection }: GroupEvents, through: number): void {
     if (watcher.next > through) return;
     const events = selection.passing(watcher.filter, watcher.next);
     if (events.length === 0 || !this.#pauseIfFull(watcher, false)) this.#give(watcher, events, through);

@@ -15,7 +15,7 @@ import type { Key } from '../model/types.js';
 import { EventSelection } from './event-selection.js';
 import { RangeIndex } from './range-index.js';
 import type { WatchEvent, WatchLimits } from './types.js';
-import type { HubWatcher, Match, WatcherSet, WatchGroup } from './watcher-set.js';
+import type { GroupEvents, HubWatcher, WatcherSet, WatchGroup } from './watcher-set.js';
 
 export interface LargeRevisionOwner {
   readonly limits: WatchLimits;
@@ -69,7 +69,7 @@ function* readMatches(
   history: HeldHistory,
   set: WatcherSet,
   served: RangeIndex<WatchGroup> | undefined,
-): Sliced<Match[] | undefined> {
+): Sliced<GroupEvents[] | undefined> {
   const all: WatchEvent[] = [];
   const matched = new Map<WatchGroup, WatchEvent[]>();
   const isWanted = (key: Key): boolean => served?.covers(key) ?? set.isWatched(key);

@@ -111,7 +111,7 @@ export class HubWatcher implements Watcher, KeyRange {
 }
 
 /** A watch group and the events that match its key range. */
-export interface Match {
+export interface GroupEvents {
   readonly group: WatchGroup;
   readonly selection: EventSelection;
 }
@@ -223,7 +223,7 @@ export class WatcherSet {
    *
    * If there are too many pairs (see WatchLimits.pairsAtOnceMax), returns instead the number of first events that fit.
    */
-  match(events: readonly WatchEvent[], pairsMax: number): Match[] | number {
+  match(events: readonly WatchEvent[], pairsMax: number): GroupEvents[] | number {
     const touched: WatchGroup[] = [];
     let pairsLeft = pairsMax + this.#groups.size;
     let fitting = 0;

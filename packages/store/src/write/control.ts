@@ -21,7 +21,7 @@ import { unreachable } from '../bytes/bytes.js';
 import { type ControlOperation, SKIPPED_MS_MAX } from '../codec/control.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { FrozenGrants } from '../keyspace/lease-rows.js';
-import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type Leases } from '../keyspace/leases.js';
+import { compareByDeadline, LEASE_TTL_SECONDS_MAX, LEASES_MAX, type LeaseTable } from '../keyspace/leases.js';
 import { type AuthChange, type AuthErrorCode, type Author, type AuthState, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
 import type { Platform } from '../model/platform.js';
@@ -39,7 +39,7 @@ import {
   type StoreErrorCode,
   usesReserve,
 } from '../model/types.js';
-import { type DateEntries, RevisionDates } from './revision-dates.js';
+import { type DateColumns, RevisionDates } from './revision-dates.js';
 import { Sessions } from './sessions.js';
 
 /** Maximum number of active alarms. Additional alarms are ignored. */
@@ -70,13 +70,13 @@ export interface ControlState {
   readonly auth: AuthState;
   /** The record of which user wrote each revision (auth/authors.ts). */
   readonly authors: ReturnType<Authors['blocks']>;
-  readonly revisionDates: DateEntries;
+  readonly revisionDates: DateColumns;
   /** The result of Sessions.encode(). */
   readonly sessions: Uint8Array;
 }
 
 export class Control {
-  readonly leases: Leases;
+  readonly leases: LeaseTable;
   clusterVersion: number;
   /** Cluster time, in milliseconds. */
   timeMs: number;
@@ -91,7 +91,7 @@ export class Control {
 
   constructor(
     platform: Platform,
-    leases: Leases,
+    leases: LeaseTable,
     {
       clusterVersion,
       timeMs,

@@ -17,12 +17,12 @@ const ENTRIES_MAX = 131_072;
 const SECOND_MAX = 253_402_300_799;
 
 /** The entries, as two columns. Seconds count from 1970. Both columns ascend; only the first two entries may have the same revision. */
-export interface DateEntries {
+export interface DateColumns {
   readonly revisions: readonly number[];
   readonly seconds: readonly number[];
 }
 
-export const NO_DATE_ENTRIES: DateEntries = { revisions: [], seconds: [] };
+export const NO_DATE_ENTRIES: DateColumns = { revisions: [], seconds: [] };
 
 /** The part of RevisionDates that changes nothing. */
 export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs' | 'doubtOf'>;
@@ -39,13 +39,13 @@ export class RevisionDates {
   /** Ascending. The doubts are this member's own memory, and no part of the replicated state or of a snapshot. */
   #doubts: Doubt[] = [];
 
-  constructor({ revisions, seconds }: DateEntries = NO_DATE_ENTRIES) {
+  constructor({ revisions, seconds }: DateColumns = NO_DATE_ENTRIES) {
     this.#revisions = [...revisions];
     this.#seconds = [...seconds];
   }
 
   /** A copy of the entries. */
-  get entries(): DateEntries {
+  get entries(): DateColumns {
     return { revisions: this.#revisions.slice(), seconds: this.#seconds.slice() };
   }
 
@@ -135,7 +135,7 @@ export class RevisionDates {
   }
 }
 
-export function encodeDates(platform: Platform, { revisions, seconds }: DateEntries): Uint8Array {
+export function encodeDates(platform: Platform, { revisions, seconds }: DateColumns): Uint8Array {
   const writer = new ByteWriter(platform, 2 * VARINT_BYTES_MAX * revisions.length);
   for (let at = 0; at < revisions.length; at++) {
     writer.varint((revisions[at] as number) - (revisions[at - 1] ?? 0));
@@ -145,7 +145,7 @@ export function encodeDates(platform: Platform, { revisions, seconds }: DateEntr
 }
 
 /** Decodes the dates of a snapshot that was taken at `storeRevision`. Throws a StoreCodecError for entries that no store could have. */
-export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision: number): DateEntries {
+export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision: number): DateColumns {
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const revisions: number[] = [];
   const seconds: number[] = [];

@@ -91,7 +91,7 @@ export interface OutputDemand {
   readonly kept: KeptReads | undefined;
 }
 
-export class Writer {
+export class KeyspaceWriter {
   readonly #keyspace: Keyspace;
   readonly #demand: OutputDemand;
   /** See Applied.deferred. */

@@ -4,7 +4,7 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
-import type { Operation, ProcessCluster, ProcessMember, Workload } from '@quorate/testkit';
+import type { ProcessCluster, ProcessMember, RecordedOperation, Workload } from '@quorate/testkit';
 import { bringAllBack, expectStatus, forSeconds, startCluster, statusOf, underLoad, writesGoOn } from './support.js';
 
 const KIB = 1024;
@@ -168,7 +168,7 @@ function expectNoneLost({ operations }: Workload): void {
   }
 }
 
-function isAnsweredRead(operation: Operation): boolean {
+function isAnsweredRead(operation: RecordedOperation): boolean {
   return operation.kind === 'read' && operation.outcome === 'acknowledged';
 }
 

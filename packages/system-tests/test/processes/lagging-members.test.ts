@@ -6,13 +6,13 @@ import { SERVICES } from '@quorate/proto';
 import { type ProcessCluster, type ProcessMember, waitUntil } from '@quorate/testkit';
 import { Doors } from '@quorate/testkit/servers/entrances';
 import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
-import { type HttpCall, ROWS, type Row } from '@quorate/testkit/servers/permission-table';
+import { type PermissionRow, ROWS, type RouteCall } from '@quorate/testkit/servers/permission-table';
 import { startCluster } from './support.js';
 
 const AUTH = SERVICES['etcdserverpb.Auth'];
 const NO_LEADER = 'UNAVAILABLE etcdserver: no leader';
 
-function rowOf(wanted: string): Row {
+function rowOf(wanted: string): PermissionRow {
   return ROWS.find(({ method, name = method.name }) => name === wanted) ?? assert.fail(wanted);
 }
 
@@ -30,7 +30,7 @@ async function tokenOf(t: TestContext, member: ProcessMember, name: string): Pro
   return (await clientOf(t, member).call(AUTH.Authenticate, { name, password: PASSWORD })).token;
 }
 
-const ANONYMOUS_CALLS: readonly HttpCall[] = [
+const ANONYMOUS_CALLS: readonly RouteCall[] = [
   ['GET', '/key/mine?consistency=serializable'],
   ['GET', '/key/mine'],
   ['PUT', '/key/mine', { value: 'by nobody' }],

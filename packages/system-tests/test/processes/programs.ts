@@ -10,13 +10,13 @@ import path from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember, SHORT_LIVED_NODE } from '@quorate/testkit';
-import { unpack, type Version } from '@quorate/testkit/releases/frozen';
+import { type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
 const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 /** Path of the bundles within a release's directory. */
 const BUNDLES = path.join('dist', 'programs');
 
-export type Release = Version | 'present';
+export type Release = ReleaseVersion | 'present';
 
 export class Programs {
   readonly #folder: string = mkdtempSync(path.join(tmpdir(), 'quorate-releases-'));
@@ -57,7 +57,7 @@ export class Programs {
   }
 
   /** Returns connect() of a release from 0.3.0 on. Its stores lack the methods that came later. */
-  async connectOf(release: Version): Promise<typeof connect> {
+  async connectOf(release: ReleaseVersion): Promise<typeof connect> {
     // The fixture of 0.3.0 lacks the client's entry point, so the bundler has named the file and the export.
     const [name, exported] = release === '0.3.0' ? ['src-Ckf-dWn0.js', 't'] : ['client.js', 'connect'];
     const file = path.join(this.#folderOf(release), BUNDLES, name);

@@ -9,7 +9,7 @@ import { type ClientStore, connect, type Queue } from '@quorate/client';
 import { type MemberStore, open } from '@quorate/replica';
 import { VERSIONS } from '@quorate/replica/internal';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
-import { frozenVersions, unpack, type Version } from '@quorate/testkit/releases/frozen';
+import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { shortLivedCommand } from '../processes/support.js';
@@ -27,7 +27,7 @@ class Site {
   readonly backup: { readonly url: string; readonly keyFile: string };
   readonly #folder: string;
 
-  constructor(t: TestContext, version: Version, kind: (typeof KINDS)[number]) {
+  constructor(t: TestContext, version: ReleaseVersion, kind: (typeof KINDS)[number]) {
     const root = mkdtempSync(path.join(tmpdir(), 'quorate-released-'));
     t.after(() => rmSync(root, { recursive: true }));
     unpack('data', version, root);

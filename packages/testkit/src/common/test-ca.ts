@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate/replica/tls';
 
-export interface Issued extends KeyPair {
+export interface IssuedFiles extends KeyPair {
   readonly certFile: string;
   readonly keyFile: string;
 }
@@ -28,14 +28,14 @@ export class TestCa {
     commonName: string,
     use: CertificateRequest['use'],
     hosts: readonly string[] = ['localhost', '127.0.0.1', '::1'],
-  ): Issued {
+  ): IssuedFiles {
     const pair = makeCertificate({ commonName, use, days: 2, hosts: use === 'server' ? hosts : [] }, this.pair);
     const file = commonName.replaceAll(/\W/g, '-');
     return { ...pair, certFile: this.write(`${file}.crt`, pair.cert), keyFile: this.write(`${file}.key`, pair.key) };
   }
 
   /** Creates a revocation list with OpenSSL, as an operator would. */
-  revoke(...revoked: readonly Pick<Issued, 'certFile'>[]): string {
+  revoke(...revoked: readonly Pick<IssuedFiles, 'certFile'>[]): string {
     const dir = mkdtempSync(path.join(this.dir, 'list-'));
     const file = (name: string, content: string): string => {
       writeFileSync(path.join(dir, name), content);

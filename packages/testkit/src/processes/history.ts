@@ -3,7 +3,7 @@
  * describes the format.
  */
 
-export type OperationKind = 'create' | 'put' | 'delete' | 'read';
+export type RecordedKind = 'create' | 'put' | 'delete' | 'read';
 
 /**
  * The outcome of a request:
@@ -11,11 +11,11 @@ export type OperationKind = 'create' | 'put' | 'delete' | 'read';
  * - `refused`: it was not applied.
  * - `unknown`: it may have been applied, or may still be applied later.
  */
-export type OperationOutcome = 'acknowledged' | 'refused' | 'unknown';
+export type RecordedOutcome = 'acknowledged' | 'refused' | 'unknown';
 
-export interface Operation {
+export interface RecordedOperation {
   readonly client: number;
-  readonly kind: OperationKind;
+  readonly kind: RecordedKind;
   readonly key: string;
   /** Value to write, or the result of an acknowledged read; null if there is none. */
   readonly value: string | null;
@@ -24,7 +24,7 @@ export interface Operation {
   /** Time on this process's monotonic clock. */
   readonly invokedAtMs: number;
   readonly returnedAtMs: number;
-  readonly outcome: OperationOutcome;
+  readonly outcome: RecordedOutcome;
   /** HTTP status; 0 without a response. */
   readonly status: number;
   /** Reason why there was no response; '' if there was one. */
@@ -36,16 +36,16 @@ const CONFLICT = 409;
 const NOT_FOUND = 404;
 
 /** True if the operation is known to have changed the key. */
-export function hasWritten({ kind, outcome, status }: Operation): boolean {
+export function hasWritten({ kind, outcome, status }: RecordedOperation): boolean {
   return kind !== 'read' && outcome === 'acknowledged' && status !== CONFLICT && status !== NOT_FOUND;
 }
 
 /** Formats the operations as JSON lines, in order of completion. */
-export function historyLines(operations: readonly Operation[]): string {
+export function historyLines(operations: readonly RecordedOperation[]): string {
   return operations.map((operation) => `${JSON.stringify(historyLine(operation))}\n`).join('');
 }
 
-function historyLine(operation: Operation): object {
+function historyLine(operation: RecordedOperation): object {
   const { client, kind, key, value, via, invokedAtMs: invokedMs, returnedAtMs: endedMs, outcome, status } = operation;
   const isKnown = outcome === 'acknowledged';
   const line = { client, key, invokedMs, endedMs, outcome: OUTCOMES[outcome], via, status };
@@ -64,6 +64,6 @@ function historyLine(operation: Operation): object {
 }
 
 const OUTCOMES = { acknowledged: 'ok', refused: 'rejected', unknown: 'unknown' } as const satisfies Record<
-  OperationOutcome,
+  RecordedOutcome,
   string
 >;

@@ -8,9 +8,15 @@ export {
 } from '../common/waiting.js';
 export { type EtcdFlags, EtcdServers, type EtcdServersOptions, STEADY_FLAGS } from './etcd-servers.js';
 export { freePorts } from './free-ports.js';
-export { hasWritten, historyLines, type Operation, type OperationKind, type OperationOutcome } from './history.js';
+export {
+  hasWritten,
+  historyLines,
+  type RecordedKind,
+  type RecordedOperation,
+  type RecordedOutcome,
+} from './history.js';
 export { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 export { type AddMemberOptions, ProcessCluster, type ProcessClusterOptions, STEADY_ENV } from './process-cluster.js';
 export { type ProcessExit, ProcessMember, type ProcessMemberOptions } from './process-member.js';
 export { QUORATE_ETCD, SHORT_LIVED_NODE, shortLived, skipWithoutEtcd } from './programs.js';
-export { type HistoryJudge, Workload, type WorkloadOptions } from './workload.js';
+export { type LinearizabilityCheck, Workload, type WorkloadOptions } from './workload.js';

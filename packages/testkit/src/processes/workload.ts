@@ -10,7 +10,13 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { sleep } from '@quorate/replica/machine';
 import { waitUntil } from '../common/waiting.js';
-import { hasWritten, historyLines, type Operation, type OperationKind, type OperationOutcome } from './history.js';
+import {
+  hasWritten,
+  historyLines,
+  type RecordedKind,
+  type RecordedOperation,
+  type RecordedOutcome,
+} from './history.js';
 import { type HttpCall, type HttpResult, httpCall } from './http-call.js';
 
 export interface WorkloadOptions {
@@ -48,12 +54,12 @@ const VIOLATIONS_SHOWN_MAX = 10;
 const VERIFIER = -1;
 
 /** Checks a history (one operation per line) for linearizability, and describes each violation in a sentence. */
-export type HistoryJudge = (history: string) => readonly string[];
+export type LinearizabilityCheck = (history: string) => readonly string[];
 
 export class Workload {
   readonly #options: Required<WorkloadOptions>;
   readonly #agent = new Agent({ keepAlive: true });
-  readonly #operations: Operation[] = [];
+  readonly #operations: RecordedOperation[] = [];
   readonly #keys: readonly string[];
   #clients: Promise<void>[] = [];
   #isStopping = false;
@@ -72,7 +78,7 @@ export class Workload {
   }
 
   /** Operations so far, in order of completion. */
-  get operations(): readonly Operation[] {
+  get operations(): readonly RecordedOperation[] {
     return this.#operations;
   }
 
@@ -122,7 +128,7 @@ export class Workload {
    * Stops the clients, reads all keys through each member, and throws if the history is not linearizable. The error names a file with the
    * history.
    */
-  async verify(addresses: readonly string[], judge: HistoryJudge): Promise<void> {
+  async verify(addresses: readonly string[], judge: LinearizabilityCheck): Promise<void> {
     await this.stop();
     const agent = new Agent({ keepAlive: true });
     try {
@@ -168,7 +174,7 @@ export class Workload {
     }
   }
 
-  async #operate(client: number, address: string): Promise<Operation> {
+  async #operate(client: number, address: string): Promise<RecordedOperation> {
     const key = this.#keys[Math.floor(Math.random() * this.#keys.length)] ?? '';
     const kind = drawKind();
     const value = kind === 'create' || kind === 'put' ? this.#nextValue(client) : null;
@@ -184,12 +190,12 @@ export class Workload {
 
   async #ask(
     client: number,
-    kind: OperationKind,
+    kind: RecordedKind,
     key: string,
     value: string | null,
     address: string,
     agent: Agent,
-  ): Promise<Operation> {
+  ): Promise<RecordedOperation> {
     const { requestTimeoutMs: timeoutMs } = this.#options;
     const invokedAtMs = performance.now();
     const result = await this.#options.call({
@@ -200,7 +206,7 @@ export class Workload {
     });
     const returnedAtMs = performance.now();
     const outcome = outcomeOf(kind, result);
-    const operation: Operation = {
+    const operation: RecordedOperation = {
       client,
       kind,
       key,
@@ -250,20 +256,20 @@ export class Workload {
   }
 }
 
-function drawKind(): OperationKind {
+function drawKind(): RecordedKind {
   if (Math.random() < READ_CHANCE) return 'read';
   if (Math.random() < DELETE_CHANCE) return 'delete';
   return Math.random() < CREATE_CHANCE ? 'create' : 'put';
 }
 
-function requestOf(kind: OperationKind, key: string, value: string | null): Pick<HttpCall, 'body' | 'method' | 'path'> {
+function requestOf(kind: RecordedKind, key: string, value: string | null): Pick<HttpCall, 'body' | 'method' | 'path'> {
   if (kind === 'create') return { method: 'POST', path: '/key', body: { key, value } };
   if (kind === 'put') return { method: 'PUT', path: `/key/${key}`, body: { value } };
   return { method: kind === 'delete' ? 'DELETE' : 'GET', path: `/key/${key}` };
 }
 
 /** Throws for responses that the HTTP interface does not document. */
-function outcomeOf(kind: OperationKind, result: HttpResult): OperationOutcome {
+function outcomeOf(kind: RecordedKind, result: HttpResult): RecordedOutcome {
   if (result.kind !== 'answer') return result.kind === 'refused' ? 'refused' : 'unknown';
   const { status, body } = result;
   if (status === 200 || (status === 201 && kind !== 'read')) return 'acknowledged';

@@ -9,14 +9,14 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 
-export type Version = `${number}.${number}.${number}`;
+export type ReleaseVersion = `${number}.${number}.${number}`;
 export type Part = 'programs' | 'data' | 'names';
 type Archive = Exclude<Part, 'names'>;
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
 const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8', data: 'base64' };
 
-export function frozenFile(part: Part, version: Version): string {
+export function frozenFile(part: Part, version: ReleaseVersion): string {
   const files: Readonly<Record<Part, string>> = {
     programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
     data: `packages/system-tests/test/fixtures/data-${version}.json.gz`,
@@ -30,9 +30,9 @@ function compare(one: string, other: string): number {
 }
 
 /** Lists the releases of which this part is frozen, oldest first. */
-export function frozenVersions(part: Part): readonly Version[] {
+export function frozenVersions(part: Part): readonly ReleaseVersion[] {
   const names = readdirSync(path.dirname(frozenFile(part, '0.0.0')));
-  const versionOf = (name: string): Version => /\d+\.\d+\.\d+/.exec(name)?.[0] as Version;
+  const versionOf = (name: string): ReleaseVersion => /\d+\.\d+\.\d+/.exec(name)?.[0] as ReleaseVersion;
   return names
     .filter((name) => name === path.basename(frozenFile(part, versionOf(name))))
     .map(versionOf)
@@ -40,14 +40,14 @@ export function frozenVersions(part: Part): readonly Version[] {
 }
 
 /** Returns the newest frozen release before the present version, which is itself frozen shortly before its tag. */
-export function previousRelease(): Version {
+export function previousRelease(): ReleaseVersion {
   const version = frozenVersions('programs').findLast((one) => compare(one, QUORATE_VERSION) < 0);
   if (version === undefined) throw new Error(`no release before ${QUORATE_VERSION} is frozen`);
   return version;
 }
 
 /** Returns a release's highest cluster version, from the table of the upgrade page. */
-export function clusterVersionOf(release: Version): number {
+export function clusterVersionOf(release: ReleaseVersion): number {
   const page = readFileSync(path.join(ROOT, 'docs', 'operating', 'upgrades.md'), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
   return Number(rows.findLast(([, , first = '']) => compare(first, release) <= 0)?.[1]);
@@ -58,7 +58,7 @@ export function pack(part: Archive, files: ReadonlyMap<string, Buffer>): Buffer 
   return gzipSync(JSON.stringify(Object.fromEntries(texts)), { level: 9 });
 }
 
-export function unpack(part: Archive, version: Version, folder: string): void {
+export function unpack(part: Archive, version: ReleaseVersion, folder: string): void {
   const files = JSON.parse(gunzipSync(readFileSync(frozenFile(part, version))).toString()) as Record<string, string>;
   for (const [name, text] of Object.entries(files)) {
     const file = path.join(folder, name);

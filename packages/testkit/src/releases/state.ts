@@ -2,7 +2,7 @@
 import type { ClientStore } from '@quorate/client';
 import type { MemberStore } from '@quorate/replica';
 
-export interface State {
+export interface RecordedState {
   /** Each key's value in Base64, revisions, version and lease. */
   readonly keys: Readonly<Record<string, string>>;
   /** Each lease's granted seconds. */
@@ -14,16 +14,16 @@ export interface State {
   readonly roles: Readonly<Record<string, readonly string[]>>;
 }
 
-export interface Moment {
+export interface StateAtRevision {
   readonly revision: number;
-  readonly state: State;
+  readonly state: RecordedState;
 }
 
 /** The file `expected.json` beside a frozen data directory and its backup. */
 export interface Expected {
   /** A moment in the middle of the log's tail. */
-  readonly earlier: Moment;
-  readonly latest: Moment;
+  readonly earlier: StateAtRevision;
+  readonly latest: StateAtRevision;
 }
 
 /** A key's TTL also runs while no member does, so it must outlast the tests' use of the files. */
@@ -39,15 +39,15 @@ async function tableOf<Name, Value>(
   return Object.fromEntries(await Promise.all(names.map(async (name) => [String(name), await read(name)] as const)));
 }
 
-export async function momentOf(store: ClientStore | MemberStore): Promise<Moment> {
+export async function momentOf(store: ClientStore | MemberStore): Promise<StateAtRevision> {
   const auth = 'client' in store ? store.client.auth : store.auth;
   const { revision, keyValues } = await store.kv.range({ prefix: '' });
   const keys = keyValues.map(({ key, value, createRevision, modRevision, version, lease }) => [
     key.toString('latin1'),
     [value.toString('base64'), createRevision, modRevision, version, lease].join(' '),
   ]);
-  const state: State = {
-    keys: Object.fromEntries(keys) as State['keys'],
+  const state: RecordedState = {
+    keys: Object.fromEntries(keys) as RecordedState['keys'],
     leases: await tableOf(await store.leases.list(), async (id) => (await store.leases.timeToLive(id)).grantedSeconds),
     isAuthEnabled: (await auth.status()).enabled,
     users: await tableOf(await auth.users(), (user) => auth.rolesOf(user)),

@@ -10,10 +10,10 @@ import { Client, credentials, type StatusObject, status } from '@grpc/grpc-js';
 import type { WatchResponse } from '@quorate/proto';
 import { CONDITION_TIMEOUT_MS } from '../index.js';
 import { sendRequest } from '../processes/http-call.js';
-import type { HttpCall, Row } from './permission-table.js';
+import type { PermissionRow, RouteCall } from './permission-table.js';
 import { type AnyJson, metadataOf } from './server.js';
 
-export interface Login {
+export interface TestLogin {
   /** host:port of the server. */
   readonly address: string;
   readonly token?: string;
@@ -23,10 +23,10 @@ export interface Login {
 
 /** Calls each of a server's APIs as one caller. Calls to etcd's API return `ok`, or the gRPC status name and message. */
 export class Doors {
-  readonly #login: Login;
+  readonly #login: TestLogin;
   readonly #client: Client;
 
-  constructor(t: TestContext, login: Login) {
+  constructor(t: TestContext, login: TestLogin) {
     const { address, tls } = login;
     this.#login = login;
     const secure = tls && credentials.createSsl(Buffer.from(tls.ca), Buffer.from(tls.key), Buffer.from(tls.cert));
@@ -36,7 +36,7 @@ export class Doors {
     t.after(() => this.#client.close());
   }
 
-  grpc({ method, request }: Row): Promise<string> {
+  grpc({ method, request }: PermissionRow): Promise<string> {
     const { token } = this.#login;
     // Use a bidirectional stream for every kind of call. In gRPC's wire format, unary and streaming calls look the same.
     const stream = this.#client.makeBidiStreamRequest(
@@ -58,7 +58,7 @@ export class Doors {
     });
   }
 
-  async gateway({ method, request }: Row): Promise<string> {
+  async gateway({ method, request }: PermissionRow): Promise<string> {
     const response = await this.#send(['POST', method.httpPaths[0] ?? '', method.request.toJson(request)]);
     const body: AnyJson = JSON.parse(await (method.kind === 'unary' ? text(response) : firstLine(response)));
     const { code, message } = typeof body.error === 'object' ? body.error : body;
@@ -66,13 +66,13 @@ export class Doors {
   }
 
   /** Returns the HTTP status. */
-  async keyApi(call: HttpCall): Promise<number> {
+  async keyApi(call: RouteCall): Promise<number> {
     const response = await this.#send(call);
     await text(response);
     return response.statusCode ?? 0;
   }
 
-  #send([method, path, body]: HttpCall): Promise<IncomingMessage> {
+  #send([method, path, body]: RouteCall): Promise<IncomingMessage> {
     const { address, token, tls } = this.#login;
     const options = { ...tls, method, headers: token ? { authorization: token } : {} };
     const content = typeof body === 'string' ? body : JSON.stringify(body);

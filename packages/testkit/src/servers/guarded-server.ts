@@ -15,7 +15,7 @@ export const PASSWORD = 'correct horse battery';
 /** A password hash with the lowest scrypt cost, so that logins are instant. */
 export const CHEAP_HASH: string = `scrypt$1$1$1$$${scryptSync(PASSWORD, '', 32, { N: 2, r: 1, p: 1 }).toString('base64')}`;
 
-export type Tokens = Readonly<Record<TokenCaller, string>>;
+export type TokensByCaller = Readonly<Record<TokenCaller, string>>;
 export type DoorsByCaller = ReadonlyMap<CallerName, Doors>;
 
 async function enable(client: Client, addUser: (name: string) => Promise<unknown>): Promise<void> {
@@ -38,15 +38,15 @@ async function enable(client: Client, addUser: (name: string) => Promise<unknown
 }
 
 /** Logs every user in. `former` is the token for the caller of that name, if its user is deleted already. */
-export async function logIn(client: Client, former?: string): Promise<Tokens> {
+export async function logIn(client: Client, former?: string): Promise<TokensByCaller> {
   const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17', ...(former && { former }) };
   for (const name of TOKEN_CALLERS) {
     tokens[name] ??= (await client.call(AUTH.Authenticate, { name, password: PASSWORD })).token;
   }
-  return tokens as Tokens;
+  return tokens as TokensByCaller;
 }
 
-async function logInAndDeleteFormer(client: Client): Promise<Tokens> {
+async function logInAndDeleteFormer(client: Client): Promise<TokensByCaller> {
   const tokens = await logIn(client);
   await client.call(AUTH.UserDelete, { name: 'former' }, { metadata: { token: tokens.root } });
   return tokens;
@@ -59,7 +59,7 @@ export async function guard({
 }: {
   readonly address: string;
   readonly member: Pick<Member, 'door'>;
-}): Promise<Tokens> {
+}): Promise<TokensByCaller> {
   const client = new Client({ endpoints: [address] });
   try {
     await enable(client, (user) => {
@@ -72,7 +72,7 @@ export async function guard({
   }
 }
 
-export function doorsOf(t: TestContext, address: string, tokens: Tokens): DoorsByCaller {
+export function doorsOf(t: TestContext, address: string, tokens: TokensByCaller): DoorsByCaller {
   return new Map(TOKEN_CALLERS.map((name) => [name, new Doors(t, { address, token: tokens[name] })]));
 }
 

@@ -12,7 +12,7 @@ import { type HttpTlsOptions, ServerTls } from '@quorate/server/internal';
 import { EtcdServers, type EtcdServersOptions, QUORATE_ETCD } from '../index.js';
 import { quorate, type Ran } from './command-line.js';
 import { CHEAP_HASH, PASSWORD } from './guarded-server.js';
-import { type EtcdOptions, type RunningEtcd, runEtcd } from './server.js';
+import { type RunningEtcd, runEtcd, type TestEtcdOptions } from './server.js';
 
 type Login = 'none' | 'password' | 'certificate';
 
@@ -65,7 +65,7 @@ export class Mode {
     quorate(argv, { ...this.env, ...env }, more);
 
   /** Starts a server in this process. */
-  readonly runEtcd = async (t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> => {
+  readonly runEtcd = async (t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> => {
     // The users are added through the door as it is, because a test's door may refuse every write.
     let own: MemberDoor | undefined;
     const door = (given: MemberDoor): MemberDoor => {

@@ -96,11 +96,11 @@ async function* messagesOf(response: IncomingMessage): AsyncGenerator<AnyJson> {
 }
 
 /** The key prefixes of a user, and the access to each. */
-export type Grants = Readonly<Record<string, 'read' | 'write' | 'readwrite'>>;
+export type PrefixGrants = Readonly<Record<string, 'read' | 'write' | 'readwrite'>>;
 
 /** Adds root and the given users, each with PASSWORD and a role of the same name, and enables authentication. */
-export async function addUsers(store: MemberStore, users: Readonly<Record<string, Grants>> = {}): Promise<void> {
-  for (const [user, grants] of Object.entries<Grants>({ root: {}, ...users })) {
+export async function addUsers(store: MemberStore, users: Readonly<Record<string, PrefixGrants>> = {}): Promise<void> {
+  for (const [user, grants] of Object.entries<PrefixGrants>({ root: {}, ...users })) {
     const operation = { kind: 'auth', change: 'add-user', user: nameOf(user), passwordHash: CHEAP_HASH } as const;
     await new Promise((resolve) => directDoor(store.door).execute({ operation, limits: undefined }, resolve));
     await store.auth.addRole(user);
@@ -123,7 +123,7 @@ export interface RunningPage {
 /** Starts a server with these settings, and with users if any are given. The test fails if the server logs an error. */
 export async function runPage(
   t: TestContext,
-  { env = {}, users }: { readonly env?: Record<string, string>; readonly users?: Record<string, Grants> } = {},
+  { env = {}, users }: { readonly env?: Record<string, string>; readonly users?: Record<string, PrefixGrants> } = {},
 ): Promise<RunningPage> {
   const parsed = parseConfig({
     flags: {},

@@ -19,9 +19,9 @@ export type TokenCaller = (typeof TOKEN_CALLERS)[number];
 /** Every caller in the table. An "old JWT" is one that was issued before the last change to users or roles. */
 export type CallerName = TokenCaller | `certificate of ${'reader' | 'writer'}` | 'JWT of root' | 'old JWT of root';
 
-export type HttpCall = readonly [method: string, path: string, body?: unknown];
+export type RouteCall = readonly [method: string, path: string, body?: unknown];
 
-export interface Row {
+export interface PermissionRow {
   readonly method: AnyMethod;
   readonly request: object;
   /** Callers who have permission to make this call. */
@@ -30,7 +30,7 @@ export interface Row {
   /** Set if the row cannot be tested against a real etcd, because etcd lacks the method or does not check its permissions. */
   readonly isOurs?: true;
   /** HTTP requests under `/key` and `/cluster` that need the same permission as this method. */
-  readonly http?: readonly HttpCall[];
+  readonly http?: readonly RouteCall[];
 }
 
 const ROOT: readonly CallerName[] = ['root', 'JWT of root'];
@@ -55,8 +55,8 @@ function row<Request, Response>(
   method: Method<Request, Response>,
   request: MessageInit<Request>,
   may: readonly CallerName[],
-  more: Pick<Row, 'name' | 'isOurs' | 'http'> = {},
-): Row {
+  more: Pick<PermissionRow, 'name' | 'isOurs' | 'http'> = {},
+): PermissionRow {
   return { method, request: request as object, may, ...more };
 }
 
@@ -75,7 +75,7 @@ const putMine = { requestPut: { key: MINE, value: bytes('1') } };
 const putOther = { requestPut: { key: OTHER, value: bytes('1') } };
 
 /** The requests to test. No request changes state that later requests depend on. */
-export const ROWS: readonly Row[] = [
+export const ROWS: readonly PermissionRow[] = [
   // The lease requests must come first. They need the key `mine` to be attached to its lease, and later requests detach the key.
   row(KV.Put, { key: MINE, value: bytes('1'), lease: LEASE }, WRITER, { name: 'Put, with a lease' }),
   row(LEASES.LeaseGrant, { TTL: 100 }, USERS),

@@ -43,7 +43,7 @@ export interface RunningEtcd {
   readonly entries: readonly AuditEntry[];
 }
 
-export interface EtcdOptions extends Partial<EtcdSettings> {
+export interface TestEtcdOptions extends Partial<EtcdSettings> {
   /** The audit log of both APIs, in place of `entries`. */
   readonly auditLog?: Audit;
   /**
@@ -63,7 +63,7 @@ export interface EtcdOptions extends Partial<EtcdSettings> {
   readonly tls?: HttpTlsOptions | undefined;
 }
 
-export async function runEtcd(t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> {
+export async function runEtcd(t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> {
   const {
     door = (same) => same,
     cluster,
@@ -137,7 +137,7 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
 }
 
 /** Makes the member build the whole response of a write at once, as a follower does while it asks the leader about lost replies. */
-export const WRITES_AT_ONCE: EtcdOptions = {
+export const WRITES_AT_ONCE: TestEtcdOptions = {
   door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
 };
 

@@ -1,18 +1,18 @@
 /** Makes calls to the member that served the page. The page asks no other address. */
 import { type Signal, signal } from '@preact/signals';
-import type { Calls } from '../protocol/calls.js';
+import type { ProtocolCalls } from '../protocol/calls.js';
 import { heard, lost } from './connection.js';
 import { remembered } from './preferences.js';
 
 type NameWith<Field extends string> = {
-  [Name in keyof Calls]: Field extends keyof Calls[Name] ? Name : never;
-}[keyof Calls];
+  [Name in keyof ProtocolCalls]: Field extends keyof ProtocolCalls[Name] ? Name : never;
+}[keyof ProtocolCalls];
 
 export type CallName = NameWith<'response'>;
 export type StreamName = NameWith<'message'>;
-export type RequestOf<Name extends keyof Calls> = Calls[Name]['request'];
-export type ResponseOf<Name extends CallName> = Calls[Name]['response'];
-export type MessageOf<Name extends StreamName> = Calls[Name]['message'];
+export type PageRequestOf<Name extends keyof ProtocolCalls> = ProtocolCalls[Name]['request'];
+export type PageResponseOf<Name extends CallName> = ProtocolCalls[Name]['response'];
+export type MessageOf<Name extends StreamName> = ProtocolCalls[Name]['message'];
 
 /** Milliseconds after which a call is given up. The server's own deadlines are shorter. */
 const TIMEOUT_MS = 60_000;
@@ -91,10 +91,10 @@ export async function post(name: string, request: unknown, abort: AbortSignal): 
 
 export async function call<Name extends CallName>(
   name: Name,
-  request: RequestOf<Name>,
+  request: PageRequestOf<Name>,
   abort?: AbortSignal,
-): Promise<ResponseOf<Name>> {
+): Promise<PageResponseOf<Name>> {
   const ending = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(abort ? [abort] : [])]);
   const response = await post(name, request, ending);
-  return (await response.json().catch(() => failure(ending))) as ResponseOf<Name>;
+  return (await response.json().catch(() => failure(ending))) as PageResponseOf<Name>;
 }

@@ -2,13 +2,13 @@
 import { type ReadonlySignal, signal } from '@preact/signals';
 
 /** `lastHeardAt` is the time of the last response, in milliseconds since 1970. */
-export type Connection = { readonly isUp: true } | { readonly isUp: false; readonly lastHeardAt: number };
+export type ConnectionState = { readonly isUp: true } | { readonly isUp: false; readonly lastHeardAt: number };
 
-const state = signal<Connection>({ isUp: true });
+const state = signal<ConnectionState>({ isUp: true });
 const resumed = new EventTarget();
 let lastHeardAt = Date.now();
 
-export const connection: ReadonlySignal<Connection> = state;
+export const connection: ReadonlySignal<ConnectionState> = state;
 
 /** Makes everything that waits for a new attempt, or for its next poll, go on at once. */
 export function resume(): void {

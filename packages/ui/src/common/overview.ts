@@ -10,7 +10,7 @@ export const KEPT_MS = 600_000;
 const EVENTS_MAX = 200;
 
 /** An overview with the time of its arrival, from which its ages count back. */
-export interface Sample {
+export interface TimedOverview {
   readonly atMs: number;
   readonly overview: Overview;
 }
@@ -19,14 +19,14 @@ export interface DatedEvent extends ClusterEvent {
   readonly atMs: number;
 }
 
-const kept = signal<readonly Sample[]>([]);
+const kept = signal<readonly TimedOverview[]>([]);
 const keptEvents = signal<readonly DatedEvent[]>([]);
 const listed = signal<StreamMessage['watchers']>(undefined);
 const slow = signal<StreamMessage['slowRequests']>(undefined);
 const failure = signal<unknown>(undefined);
 
 /** The oldest first. */
-export const samples: ReadonlySignal<readonly Sample[]> = kept;
+export const samples: ReadonlySignal<readonly TimedOverview[]> = kept;
 export const overview: ReadonlySignal<Overview | undefined> = computed(() => kept.value.at(-1)?.overview);
 /** The revision of the serving member's store, or 0 before the first overview. */
 export const revision: ReadonlySignal<number> = computed(() => overview.value?.revision ?? 0);

@@ -1,6 +1,6 @@
 /** Loads a component's data, and keeps it up to date. */
 import { useEffect, useMemo, useRef, useState } from 'preact/hooks';
-import { type CallName, call, isPassing, type RequestOf, type ResponseOf } from './calls.js';
+import { type CallName, call, isPassing, type PageRequestOf, type PageResponseOf } from './calls.js';
 import { pause } from './connection.js';
 
 export interface Resource<T> {
@@ -85,10 +85,12 @@ export function useResource<T>(
 /** Makes a call whenever its request changes. Without a request, it makes none. */
 export function useCall<Name extends CallName>(
   name: Name,
-  request: RequestOf<Name> | undefined,
+  request: PageRequestOf<Name> | undefined,
   options?: ResourceOptions,
-): Resource<ResponseOf<Name>> {
+): Resource<PageResponseOf<Name>> {
   const load =
-    request === undefined ? undefined : (signal: AbortSignal): Promise<ResponseOf<Name>> => call(name, request, signal);
+    request === undefined
+      ? undefined
+      : (signal: AbortSignal): Promise<PageResponseOf<Name>> => call(name, request, signal);
   return useResource(load, [name, JSON.stringify(request)], options);
 }

@@ -1,11 +1,11 @@
 /** The session: the page's user, and the features that the server offers to that user. */
 import { batch, type ReadonlySignal, signal } from '@preact/signals';
-import { call, needsLogin, type ResponseOf, token } from './calls.js';
+import { call, needsLogin, type PageResponseOf, token } from './calls.js';
 
-const current = signal<ResponseOf<'session'> | undefined>(undefined);
+const current = signal<PageResponseOf<'session'> | undefined>(undefined);
 
 /** Undefined only before the first response. The frame shows no page until then. */
-export const session: ReadonlySignal<ResponseOf<'session'> | undefined> = current;
+export const session: ReadonlySignal<PageResponseOf<'session'> | undefined> = current;
 
 export async function loadSession(abort?: AbortSignal): Promise<void> {
   const response = await call('session', {}, abort);

@@ -1,6 +1,6 @@
 /** Reads a stream of server-sent events, and opens it again whenever it ends. */
 import { useEffect, useRef, useState } from 'preact/hooks';
-import { errorOf, isPassing, type MessageOf, post, type RequestOf, type StreamName, unreachable } from './calls.js';
+import { errorOf, isPassing, type MessageOf, type PageRequestOf, post, type StreamName, unreachable } from './calls.js';
 import { heard, pause } from './connection.js';
 
 /** Milliseconds without a byte after which the member counts as unreachable. A paused process leaves its connections open. */
@@ -51,7 +51,7 @@ async function read(
  */
 export function useStream<Name extends StreamName>(
   name: Name,
-  request: RequestOf<Name> | undefined,
+  request: PageRequestOf<Name> | undefined,
   onMessage: (message: MessageOf<Name>) => void,
 ): { readonly error: unknown } {
   const [error, setError] = useState<unknown>(undefined);

@@ -6,7 +6,7 @@
 /** Text, or bytes as the server sends them. */
 export type Shown = string | { readonly base64: string; readonly text?: string | undefined };
 
-export interface Piece {
+export interface TextPiece {
   readonly text: string;
   /** Whether the text is an escape that stands for one character or byte. */
   readonly isEscape: boolean;
@@ -39,7 +39,7 @@ function escapeOf(character: string): string {
   return NAMED[character] ?? (code < 0x80 ? byteEscape(code) : `\\u{${code.toString(16)}}`);
 }
 
-export function piecesOf(shown: Shown): Piece[] {
+export function piecesOf(shown: Shown): TextPiece[] {
   const text = typeof shown === 'string' ? shown : shown.text;
   const isText = text !== undefined;
   // split() puts each match at an odd index.

@@ -8,7 +8,7 @@ import { overlay } from './overlay.js';
 import { pages } from './pages.js';
 import { addSample } from './sample.js';
 
-export interface Command {
+export interface PaletteCommand {
   readonly group: string;
   readonly icon: IconName;
   readonly title: string;
@@ -21,7 +21,7 @@ export interface Command {
 }
 
 /** The main buttons of the open page and panel, in their own words. */
-function buttons(): Command[] {
+function buttons(): PaletteCommand[] {
   const found = document.querySelectorAll<HTMLElement>(
     'main :is(.page-actions, .panel-foot, .past-strip, .selection) .button:not([aria-disabled])',
   );
@@ -33,11 +33,11 @@ function buttons(): Command[] {
   }));
 }
 
-function setting(title: string, icon: IconName, run: () => unknown): Command {
+function setting(title: string, icon: IconName, run: () => unknown): PaletteCommand {
   return { group: 'Settings', title, icon, run };
 }
 
-function settings(): Command[] {
+function settings(): PaletteCommand[] {
   return [
     setting('Use the light theme', 'sun', () => (theme.value = 'light')),
     setting('Use the dark theme', 'moon', () => (theme.value = 'dark')),
@@ -60,9 +60,9 @@ function lastTimeAt(hours: number, minutes: number, seconds: number): number {
 }
 
 /** Reads `@1234` as a revision, and `@12:03` as a time. */
-function travels(text: string): Command[] {
+function travels(text: string): PaletteCommand[] {
   const { page, params } = route.value;
-  const travel = (title: string, to: object): Command[] => {
+  const travel = (title: string, to: object): PaletteCommand[] => {
     const place = page === 'keys' ? { prefix: params['prefix'], key: params['key'] } : {};
     return [{ group: 'Go back in time', icon: 'history', title, run: () => go('keys', { ...place, ...to }) }];
   };
@@ -75,7 +75,7 @@ function travels(text: string): Command[] {
 }
 
 /** Returns the commands that need no request. A title matches if it contains every word of the text. */
-export function commandsFor(text: string): Command[] {
+export function commandsFor(text: string): PaletteCommand[] {
   const words = text.toLowerCase().split(' ');
   const places = pages().map(({ name, title, icon, letter }) => ({
     group: 'Pages',
@@ -84,7 +84,7 @@ export function commandsFor(text: string): Command[] {
     hint: `g ${letter}`,
     run: () => go(name),
   }));
-  const sample: Command[] = session.value?.offersSample
+  const sample: PaletteCommand[] = session.value?.offersSample
     ? [{ group: 'Actions', icon: 'plus', title: 'Add sample data', run: addSample }]
     : [];
   const all = [...places, ...buttons(), ...sample, ...settings()];
@@ -94,7 +94,7 @@ export function commandsFor(text: string): Command[] {
 const KEYS_MAX = 8;
 
 /** Returns the folders and keys that begin with the text. */
-export async function keysFor(text: string, signal: AbortSignal): Promise<Command[]> {
+export async function keysFor(text: string, signal: AbortSignal): Promise<PaletteCommand[]> {
   const { children } = await call('keys/children', { prefix: text, separators: ['/'], limit: KEYS_MAX }, signal);
   const folder = text.slice(0, text.lastIndexOf('/') + 1) || undefined;
   return children.flatMap((child) => {
@@ -106,7 +106,7 @@ export async function keysFor(text: string, signal: AbortSignal): Promise<Comman
   });
 }
 
-export function searchFor(text: string): Command {
+export function searchFor(text: string): PaletteCommand {
   return {
     group: 'Search',
     icon: 'search',

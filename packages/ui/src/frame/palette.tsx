@@ -3,16 +3,16 @@ import { Fragment, type VNode } from 'preact';
 import { useLayoutEffect, useState } from 'preact/hooks';
 import { useResource } from '../common/resource.js';
 import { attempt, Icon, KeyText, Modal } from '../kit/index.js';
-import { type Command, commandsFor, keysFor, searchFor } from './commands.js';
+import { commandsFor, keysFor, type PaletteCommand, searchFor } from './commands.js';
 import { closeOverlay } from './overlay.js';
 
-function choose(command: Command): void {
+function choose(command: PaletteCommand): void {
   closeOverlay();
   // The page is inert until the dialog has closed, which happens with the next rendering.
   setTimeout(() => void attempt(command.run));
 }
 
-function useCommands(text: string): Command[] {
+function useCommands(text: string): PaletteCommand[] {
   const keys = useResource(text === '' ? undefined : (signal) => keysFor(text, signal), [text], {
     keepsPrevious: true,
   });

@@ -18,13 +18,13 @@ export interface Column<Row> {
   readonly sortName?: string;
 }
 
-export interface Sort {
+export interface TableSort {
   readonly by: string | undefined;
   readonly isDescending: boolean;
   readonly onChange: (by: string, isDescending: boolean) => void;
 }
 
-export interface Selection {
+export interface TableSelection {
   readonly keys: ReadonlySet<string>;
   readonly onChange: (keys: ReadonlySet<string>) => void;
   /** The buttons of the bar that appears while rows are selected. */
@@ -40,8 +40,8 @@ export interface TableProps<Row> {
   readonly onOpen?: ((row: Row) => void) | undefined;
   /** The key of the row that the panel shows. */
   readonly openKey?: string | undefined;
-  readonly sort?: Sort | undefined;
-  readonly selection?: Selection | undefined;
+  readonly sort?: TableSort | undefined;
+  readonly selection?: TableSelection | undefined;
   readonly canSelect?: ((row: Row) => boolean) | undefined;
   /** Content that replaces the table while there is no row. */
   readonly empty?: ComponentChildren;
@@ -62,7 +62,7 @@ function classOf<Row>({ kind, needs }: Column<Row>): string | undefined {
   return [kind, needs && `needs-${needs}`].filter(Boolean).join(' ') || undefined;
 }
 
-function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly sort: Sort | undefined }): VNode {
+function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly sort: TableSort | undefined }): VNode {
   const { title, width, kind, sortName } = column;
   const isSorted = sortName !== undefined && sort?.by === sortName;
   const order = sort?.isDescending ? 'descending' : 'ascending';
@@ -85,7 +85,7 @@ function Heading<Row>({ column, sort }: { readonly column: Column<Row>; readonly
   );
 }
 
-function toggle(selection: Selection, keys: readonly string[]): void {
+function toggle(selection: TableSelection, keys: readonly string[]): void {
   const isOn = keys.every((key) => selection.keys.has(key));
   const next = new Set(selection.keys);
   for (const key of keys) next[isOn ? 'delete' : 'add'](key);

@@ -4,7 +4,7 @@ import { useLayoutEffect, useRef } from 'preact/hooks';
 import { now } from '../common/clock.js';
 import { formatRelative, formatTime } from '../common/format.js';
 import { timeStyle } from '../common/preferences.js';
-import { type Piece, piecesOf, type Shown } from '../common/text.js';
+import { piecesOf, type Shown, type TextPiece } from '../common/text.js';
 
 /** Number of characters at the end of a long key that stay visible. */
 const TAIL = 10;
@@ -12,13 +12,13 @@ const TAIL = 10;
 const DRAWN_MAX = 400;
 const WRAPPED_MAX = 4000;
 
-function drawn(pieces: readonly Piece[]): ComponentChildren {
+function drawn(pieces: readonly TextPiece[]): ComponentChildren {
   return pieces.map(({ text, isEscape }) => (isEscape ? <span class="escape">{text}</span> : text));
 }
 
 /** Takes about `length` characters from the start or the end. An escape and a surrogate pair stay whole. */
-function take(pieces: readonly Piece[], length: number, side: 'start' | 'end'): Piece[] {
-  const taken: Piece[] = [];
+function take(pieces: readonly TextPiece[], length: number, side: 'start' | 'end'): TextPiece[] {
+  const taken: TextPiece[] = [];
   let left = length;
   for (const piece of side === 'start' ? pieces : pieces.toReversed()) {
     if (left <= 0) break;
@@ -31,7 +31,7 @@ function take(pieces: readonly Piece[], length: number, side: 'start' | 'end'): 
   return side === 'start' ? taken : taken.toReversed();
 }
 
-function lengthOf(pieces: readonly Piece[]): number {
+function lengthOf(pieces: readonly TextPiece[]): number {
   return pieces.reduce((sum, { text }) => sum + text.length, 0);
 }
 

@@ -6,4 +6,10 @@ import type { SampleCalls, SessionCalls } from './session.js';
 import type { UsersCalls } from './users.js';
 import type { WorkCalls } from './work.js';
 
-export type Calls = SessionCalls & SampleCalls & ClusterCalls & KeysCalls & WorkCalls & UsersCalls & PlaygroundCalls;
+export type ProtocolCalls = SessionCalls &
+  SampleCalls &
+  ClusterCalls &
+  KeysCalls &
+  WorkCalls &
+  UsersCalls &
+  PlaygroundCalls;

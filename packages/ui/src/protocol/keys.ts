@@ -6,13 +6,13 @@
 import type { BytesArgument, JsonBytes } from './common.js';
 
 /** The revisions that can be read. */
-export interface Span {
+export interface ReadableRevisions {
   readonly oldest: number;
   readonly latest: number;
 }
 
 /** A value's figures, and its first bytes. */
-export interface Summary {
+export interface ValueSummary {
   readonly bytes: number;
   readonly modRevision: number;
   readonly preview: JsonBytes;
@@ -20,7 +20,7 @@ export interface Summary {
   readonly lease?: 'alive' | 'gone' | undefined;
 }
 
-export interface KeyRow extends Summary {
+export interface KeyRow extends ValueSummary {
   readonly key: JsonBytes;
   /** Date of the last change, if the member knows it. */
   readonly dateMs?: number | undefined;
@@ -46,12 +46,12 @@ export interface Hit extends KeyRow {
 }
 
 /** The author and time of a change. A field is missing if the member does not know. */
-export interface Origin {
+export interface Authorship {
   readonly user?: JsonBytes | undefined;
   readonly dateMs?: number | undefined;
 }
 
-export interface Found extends Origin {
+export interface Found extends Authorship {
   /** Missing if `modRevision` is the request's `knownRevision`. */
   readonly value?: JsonBytes | undefined;
   readonly bytes: number;
@@ -64,7 +64,7 @@ export interface Found extends Origin {
 
 export type ChangeKind = 'created' | 'changed' | 'deleted';
 
-export interface Change extends Origin {
+export interface Change extends Authorship {
   readonly revision: number;
   /** Number of changed keys, of which `keys` has the first few. */
   readonly count: number;
@@ -74,8 +74,8 @@ export interface Change extends Origin {
 /** A key at two revisions. A side is missing if the key did not exist. */
 export interface Difference {
   readonly key: JsonBytes;
-  readonly before?: Summary | undefined;
-  readonly after?: Summary | undefined;
+  readonly before?: ValueSummary | undefined;
+  readonly after?: ValueSummary | undefined;
 }
 
 /** Either all keys below a prefix, or a list of keys. */
@@ -88,7 +88,7 @@ export type RestoreRequest = Scope & {
   readonly dropsLeases?: boolean | undefined;
 };
 
-export interface RestorePreview extends Span {
+export interface RestorePreview extends ReadableRevisions {
   /** The first differences, from the latest revision to the restored one. */
   readonly differences: readonly Difference[];
   readonly counts: Readonly<Record<ChangeKind, number>>;
@@ -112,7 +112,7 @@ interface AtRevision {
   readonly revision?: number | undefined;
 }
 
-export interface ListPage extends Span {
+export interface ListPage extends ReadableRevisions {
   readonly next?: JsonBytes | undefined;
 }
 
@@ -138,7 +138,7 @@ export type KeysCalls = {
   };
   'keys/get': {
     request: AtRevision & { readonly key: BytesArgument; readonly knownRevision?: number | undefined };
-    response: Span & { readonly found?: Found | undefined };
+    response: ReadableRevisions & { readonly found?: Found | undefined };
   };
   /** `ifRevision` is the key's `modRevision`, or 0 for a new key. An existing key keeps its lease or TTL. */
   'keys/put': {
@@ -163,12 +163,12 @@ export type KeysCalls = {
       readonly after?: number | undefined;
       readonly limit?: number | undefined;
     };
-    response: Span & { readonly changes: readonly Change[]; readonly next?: number | undefined };
+    response: ReadableRevisions & { readonly changes: readonly Change[]; readonly next?: number | undefined };
   };
   /** Finds the date of a revision, or the revision of a date. */
   'keys/moment': {
     request: AtRevision & { readonly dateMs?: number | undefined };
-    response: Span & { readonly revision: number; readonly dateMs?: number | undefined };
+    response: ReadableRevisions & { readonly revision: number; readonly dateMs?: number | undefined };
   };
   'keys/compare': {
     request: Scope & Paged & { readonly before: number; readonly after: number };

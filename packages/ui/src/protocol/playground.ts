@@ -4,7 +4,7 @@ export type LinkState = 'normal' | 'slow' | 'cut';
 export type ReadConsistency = 'linearizable' | 'serializable';
 export type MemberActionKind = 'kill' | 'start' | 'pause' | 'resume' | 'wipe' | 'isolate' | 'reconnect' | 'remove';
 
-export interface LogEntry {
+export interface ShownEntry {
   readonly index: number;
   readonly term: number;
   /** True if this member knows that the entry is committed. */
@@ -27,7 +27,7 @@ export interface PlaygroundMember {
   readonly silentMs: number;
   readonly commitIndex: number;
   /** The last entries of the log, oldest first. */
-  readonly log: readonly LogEntry[];
+  readonly log: readonly ShownEntry[];
 }
 
 export interface PlaygroundLink {
@@ -36,7 +36,7 @@ export interface PlaygroundLink {
   readonly state: LinkState;
 }
 
-export type Tone = 'plain' | 'ok' | 'warn' | 'bad';
+export type PlaygroundTone = 'plain' | 'ok' | 'warn' | 'bad';
 
 export interface PlaygroundEvent {
   /** Number that grows with each event. */
@@ -44,7 +44,7 @@ export interface PlaygroundEvent {
   /** Milliseconds since 1970. */
   readonly atMs: number;
   /** `action` marks the person's own clicks. */
-  readonly tone: Tone | 'action';
+  readonly tone: PlaygroundTone | 'action';
   /** The fact, as one sentence. */
   readonly text: string;
   /** The reason or the consequence; may be empty. */
@@ -63,7 +63,7 @@ export interface PlaygroundMessage {
 export type WriteOutcome = 'acknowledged' | 'refused' | 'unknown';
 
 /** The linearizability checker's verdict on all operations since the consistency of reads was last chosen. */
-export interface Verdict {
+export interface LinearizabilityVerdict {
   readonly kind: 'linearizable' | 'violation' | 'undecided';
   /** Number of acknowledged writes and successful reads that were checked. */
   readonly operations: number;
@@ -82,13 +82,13 @@ export interface PlaygroundClients {
     readonly via: string;
     readonly outcome: WriteOutcome | 'pending';
   }[];
-  readonly verdict: Verdict;
+  readonly verdict: LinearizabilityVerdict;
 }
 
 export interface PlaygroundState {
   /** `lost`: so many voters were wiped that the others can never form a majority. */
   readonly phase: 'starting' | 'running' | 'lost';
-  readonly summary: { readonly tone: Tone; readonly text: string; readonly why: string };
+  readonly summary: { readonly tone: PlaygroundTone; readonly text: string; readonly why: string };
   /** Name of the running member that leads in the highest term. */
   readonly leader?: string;
   readonly electionMs: number;

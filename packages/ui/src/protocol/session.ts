@@ -3,7 +3,7 @@ import type { Nothing } from './common.js';
 
 export type NameColor = 'red' | 'amber' | 'green' | 'blue' | 'purple';
 
-export interface Session {
+export interface PageSession {
   /** Quorate's version. */
   readonly version: string;
   /** The name of the environment, such as "production". */
@@ -27,7 +27,7 @@ export interface Session {
 }
 
 export type SessionCalls = {
-  session: { request: Nothing; response: Session };
+  session: { request: Nothing; response: PageSession };
   login: { request: { readonly name: string; readonly password: string }; response: { readonly token: string } };
   logout: { request: Nothing; response: Nothing };
 };

@@ -32,7 +32,7 @@ export interface Role {
 
 export type Action = 'read' | 'write' | 'administer';
 
-export interface Verdict {
+export interface AccessVerdict {
   readonly isAllowed: boolean;
   /** The roles that each allow the request. */
   readonly roles: readonly JsonBytes[];
@@ -48,6 +48,6 @@ export type UsersCalls = {
   /** Judges a request as if authentication were enabled. `administer` needs no key. */
   'user/may': {
     request: { user: BytesArgument; action: Action; key: BytesArgument; isPrefix: boolean };
-    response: Verdict;
+    response: AccessVerdict;
   };
 };

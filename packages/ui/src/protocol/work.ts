@@ -42,18 +42,18 @@ export interface Worker {
 }
 
 /** A job's value or result. */
-export interface JsonText {
+export interface JobText {
   /** A list has only the beginning. */
   readonly json: string;
   /** Size of the whole JSON. */
   readonly bytes: number;
 }
 
-export interface Job extends JsonText {
+export interface Job extends JobText {
   readonly id: string;
   readonly state: JobState;
   readonly group?: string | undefined;
-  readonly result?: JsonText | undefined;
+  readonly result?: JobText | undefined;
   readonly priority: number;
   readonly failures: number;
   readonly attempts?: number | undefined;
@@ -106,7 +106,7 @@ export interface LeaseTimes {
 }
 
 /** A key in the line of a lock. */
-export interface Place {
+export interface LockWaiter {
   /** Name of the process or candidate. etcd's clients leave none in a lock. */
   readonly process?: JsonBytes | undefined;
   readonly askedAt?: number | undefined;
@@ -122,7 +122,7 @@ export interface Lock {
   /** Number of holders and waiters. */
   readonly length: number;
   /** The first places in line. */
-  readonly places: readonly Place[];
+  readonly places: readonly LockWaiter[];
 }
 
 export interface Lease extends LeaseTimes {

@@ -8,7 +8,7 @@ import { JOBS } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
-import { type Claim, type Claims, type Done, withCrashes } from './claims.js';
+import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
@@ -83,7 +83,7 @@ export class Attempt<Type> {
   }
 
   /** Runs the job and records its result, a success without writes through `finish`. close() waits for both. */
-  async run(job: StoredJob, finish: (done: Done) => Promise<void>): Promise<void> {
+  async run(job: StoredJob, finish: (done: DoneJob) => Promise<void>): Promise<void> {
     const { store, queue, claims } = this.#place;
     const { alone, shared, wasAlone } = this.claim.crashes;
     const attempts = job.attempts ?? queue.attempts;

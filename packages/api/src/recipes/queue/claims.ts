@@ -44,7 +44,7 @@ export interface Claim extends Choice {
 }
 
 /** A job whose handler has returned. */
-export interface Done {
+export interface DoneJob {
   readonly claim: Claim;
   readonly job: StoredJob;
   /** The record to keep, if the queue keeps any (results.ts). */
@@ -52,12 +52,12 @@ export interface Done {
 }
 
 /** A job that is done, and the job that its slot runs next. */
-export interface Step extends Done {
+export interface JobStep extends DoneJob {
   readonly next: Choice;
 }
 
 /** Where a job goes after a failed attempt. */
-export type Outcome = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
+export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
 /** Shortest time in milliseconds between two warnings of a worker about a lack of room. */
 const WARNING_MS = 60_000;
@@ -115,7 +115,7 @@ export class Claims {
    * Deletes jobs that are done, and claims the next ones in the same transaction. Returns the result of each claim, or undefined if the
    * store has not confirmed all deletions.
    */
-  async finishAndTake(steps: readonly Step[]): Promise<readonly (Claim | undefined)[] | undefined> {
+  async finishAndTake(steps: readonly JobStep[]): Promise<readonly (Claim | undefined)[] | undefined> {
     const compare = steps.map(({ claim }) => this.#isMine(claim));
     const write = (lease: bigint): Promise<TxnResult> => {
       const operations = steps.map(({ next }) => this.#taking(next));
@@ -128,7 +128,7 @@ export class Claims {
   }
 
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
-  async finish(done: Done): Promise<void> {
+  async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
     // The write below has its operations in both branches, and would so carry a kept job twice.
     if (done.kept !== undefined && (await this.finishWith(done, new Effects()))) return;
@@ -143,9 +143,9 @@ export class Claims {
    * Like finish(), with the handler's writes, whose puts get no reserve. Rejects if the store refuses them, or if one of their conditions is
    * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
-  async finishWith(done: Done, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
+  async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
     const { claim } = done;
-    const keeping = (kept: Done['kept'], lease: bigint): Promise<TxnResult> => {
+    const keeping = (kept: DoneJob['kept'], lease: bigint): Promise<TxnResult> => {
       const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
       const success = [op.txn(conditions, [...operations, ...this.#finishing({ ...done, kept }, lease)])];
       return this.#write(compare, success, mayNeedSpace || kept !== undefined);
@@ -189,7 +189,7 @@ export class Claims {
   }
 
   /** Stores a job after an attempt, and ends the claim. Returns false if the worker had lost the claim. */
-  async record(claim: Claim, { value, ...job }: StoredJob, outcome: Outcome): Promise<boolean> {
+  async record(claim: Claim, { value, ...job }: StoredJob, outcome: FailedJobMove): Promise<boolean> {
     const keys = this.#keys;
     const { id } = claim;
     const isRetried = 'retryAfterMs' in outcome;
@@ -243,7 +243,7 @@ export class Claims {
   }
 
   /** Calls `write` with the lease for the ids of finished jobs, if any of them is remembered. */
-  #remembering(done: readonly Done[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
+  #remembering(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
     return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.memory.use(() => ({}), write);
   }
 
@@ -295,7 +295,7 @@ export class Claims {
     return op.txn(conditions, operations);
   }
 
-  #finishing({ claim, job, kept }: Done, lease: bigint): readonly Operation[] {
+  #finishing({ claim, job, kept }: DoneJob, lease: bigint): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim;
     return [
@@ -308,7 +308,7 @@ export class Claims {
   }
 
   /** An earlier job with the same id may still be kept, and its result must not pass for this job's. */
-  #keeping(id: string, kept: Done['kept']): readonly Operation[] {
+  #keeping(id: string, kept: DoneJob['kept']): readonly Operation[] {
     const { keys, keepDoneMs: ttlMs } = this.#queue;
     if (ttlMs === undefined) return [];
     return [kept === undefined ? op.delete(keys.of(RESULTS, id)) : op.put(keys.of(RESULTS, id), kept, { ttlMs })];

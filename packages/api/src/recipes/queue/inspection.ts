@@ -2,7 +2,7 @@
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import { octets } from '../../common/octets.js';
-import { clipped, type Fields, fieldsOf, recordIn } from '../../common/records.js';
+import { clipped, type FieldTypes, fieldsOf, recordIn } from '../../common/records.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
@@ -80,7 +80,7 @@ const READ_AHEAD = 16;
 /** Most workers that are read. */
 const WORKERS_MAX = 10_000;
 
-const WORKER: Fields<Omit<QueueWorker, 'rateLimit'>> = {
+const WORKER: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
   process: 'string',
   startedAt: 'number',
   parallel: 'number',
@@ -91,7 +91,7 @@ const WORKER: Fields<Omit<QueueWorker, 'rateLimit'>> = {
   keepFailedMs: 'number',
   keepDoneMs: 'number',
 };
-const RATE_LIMIT: Fields<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
+const RATE_LIMIT: FieldTypes<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
 
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
   const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;

@@ -1,6 +1,6 @@
 /** Gathers the steps that a worker's slots take at the same moment, so that they share a transaction. No step waits for another. */
 import { StoreError } from '../../common/errors.js';
-import type { Claim, Claims, Step } from './claims.js';
+import type { Claim, Claims, JobStep } from './claims.js';
 
 /** Most steps in one transaction. A step rarely has more than seven operations, and etcd allows 128. */
 const STEPS_MAX = 16;
@@ -11,7 +11,7 @@ const BYTES_MAX = 256 * 1024;
 export type Taken = Claim | undefined | 'apart';
 
 interface Batch {
-  readonly steps: Step[];
+  readonly steps: JobStep[];
   readonly resolvers: ((taken: Taken) => void)[];
   bytes: number;
 }
@@ -26,7 +26,7 @@ export class Steps {
   }
 
   /** Never rejects: after any error, the separate writes find out which job is affected, and how. */
-  take(step: Step): Promise<Taken> {
+  take(step: JobStep): Promise<Taken> {
     const batch = (this.#batch ??= this.#open());
     batch.bytes += step.claim.stored.length + (step.kept?.length ?? 0);
     if (batch.steps.push(step) >= this.#stepsMax || batch.bytes >= BYTES_MAX) this.#batch = undefined;

@@ -12,7 +12,7 @@ import type { Lease } from '../../store/leases.js';
 import { deadlineOf } from '../deadline.js';
 import { warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
-import { type Choice, type Claim, Claims, type Done } from './claims.js';
+import { type Choice, type Claim, Claims, type DoneJob } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
 import { jobIn } from './keys.js';
 import { Offers, type OffersOwner } from './offers.js';
@@ -255,7 +255,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   /** Runs a claimed job, and calls `finish` if it is done. */
-  async #attempt(claim: Claim, finish: (done: Done) => Promise<void>): Promise<void> {
+  async #attempt(claim: Claim, finish: (done: DoneJob) => Promise<void>): Promise<void> {
     const { claims } = this.#place;
     const { id } = claim;
     const job = jobIn(claim.stored);

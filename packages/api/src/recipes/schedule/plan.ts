@@ -11,7 +11,7 @@ export function isLastWrong({ lastMs }: ScheduleState, nowMs: number): boolean {
   return lastMs > nowMs + CLOCKS_DIFFER_MS;
 }
 
-export class Plan {
+export class SchedulePlan {
   /** The planned time of the next run, in milliseconds since 1970; Infinity if the pattern has no further time. */
   nextMs: number;
   readonly #name: string;

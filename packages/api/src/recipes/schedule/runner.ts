@@ -8,7 +8,7 @@ import type { Condition, Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
 import { op, when } from '../../store/operations.js';
-import { type Change, idOf } from '../follow.js';
+import { type FollowedChange, idOf } from '../follow.js';
 import { messageWithCauses } from '../messages.js';
 import { commit } from '../reserve.js';
 import { firstOf } from '../results.js';
@@ -22,7 +22,7 @@ import { type BegunRun, type EndedRun, RUNS_MAX, type ScheduleKeys, type Schedul
 const CRASHED = 'the process ended before the run did';
 const MISSED = 'no process was up when the run was due';
 
-export interface Participant {
+export interface ScheduleParticipant {
   readonly store: BasicStore;
   readonly name: string;
   readonly keys: ScheduleKeys;
@@ -56,15 +56,15 @@ function runsWith(newest: EndedRun, { runs }: ScheduleState): string {
 }
 
 export class Runner {
-  readonly #participant: Participant;
+  readonly #participant: ScheduleParticipant;
   #claim: ClaimedRun | undefined;
 
-  constructor(participant: Participant) {
+  constructor(participant: ScheduleParticipant) {
     this.#participant = participant;
   }
 
   /** Aborts the current run if its lock has been deleted. */
-  notice({ state, revision }: Change): void {
+  notice({ state, revision }: FollowedChange): void {
     const claim = this.#claim;
     if (claim === undefined || revision < claim.revision || state.has(idOf(octets(claim.key)))) return;
     claim.ends.abort(new StoreError('lock-lost', 'rejected', `${claim.key} was deleted`));

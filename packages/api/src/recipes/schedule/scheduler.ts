@@ -16,9 +16,9 @@ import { follow } from '../follow.js';
 import { persist, tell, warn } from '../retry.js';
 import { type Miss, Misses } from './misses.js';
 import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
-import { Plan } from './plan.js';
+import { SchedulePlan } from './plan.js';
 import { show } from './presence.js';
-import { type Participant, Runner, type Wanted } from './runner.js';
+import { Runner, type ScheduleParticipant, type Wanted } from './runner.js';
 import { keysOf, type ScheduleState, stateOf } from './state.js';
 
 /** Maximum sleep in milliseconds before rereading the wall clock, which may have been adjusted. */
@@ -92,15 +92,15 @@ async function reach(store: BasicStore, name: string, deadlineMs: number, signal
 }
 
 class Scheduler {
-  readonly #participant: Participant;
-  readonly #plan: Plan;
+  readonly #participant: ScheduleParticipant;
+  readonly #plan: SchedulePlan;
   readonly #runner: Runner;
   /** Aborted when a key has changed since the last read began. */
   #changed = new AbortController();
 
-  constructor(participant: Participant, times: Cron, startedAt: number) {
+  constructor(participant: ScheduleParticipant, times: Cron, startedAt: number) {
     this.#participant = participant;
-    this.#plan = new Plan(participant.name, times, participant.store.clock, startedAt);
+    this.#plan = new SchedulePlan(participant.name, times, participant.store.clock, startedAt);
     this.#runner = new Runner(participant);
   }
 

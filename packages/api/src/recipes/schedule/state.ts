@@ -17,7 +17,7 @@
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
-import { type Fields, fieldsOf, isNumber, RECORD_BYTES_MAX, recordIn, wholeTextOf } from '../../common/records.js';
+import { type FieldTypes, fieldsOf, isNumber, RECORD_BYTES_MAX, recordIn, wholeTextOf } from '../../common/records.js';
 import type { Condition, KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -105,17 +105,17 @@ export const RUNS_MAX = 10;
 /** Most processes that are read. */
 const PROCESSES_MAX = 1_000;
 
-const STARTED: Fields<StartedRun> = {
+const STARTED: FieldTypes<StartedRun> = {
   plannedAt: 'number',
   startedAt: 'number',
   process: 'string',
   attempt: 'number',
   triggered: 'boolean',
 };
-const ENDED: Fields<EndedRun> = { ...STARTED, durationMs: 'number', error: 'string' };
-const BEGUN: Fields<Omit<BegunRun, 'key'>> = { ...STARTED, counted: 'number', lastVersion: 'number' };
+const ENDED: FieldTypes<EndedRun> = { ...STARTED, durationMs: 'number', error: 'string' };
+const BEGUN: FieldTypes<Omit<BegunRun, 'key'>> = { ...STARTED, counted: 'number', lastVersion: 'number' };
 const OF_EVERY_RUN = ['plannedAt', 'startedAt', 'attempt', 'process'] as const;
-const PROCESS: Fields<ScheduleProcess> = {
+const PROCESS: FieldTypes<ScheduleProcess> = {
   process: 'string',
   startedAt: 'number',
   pattern: 'string',

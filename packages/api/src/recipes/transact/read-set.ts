@@ -8,7 +8,7 @@ import type { Backend, Condition, KeyValue, RangeResult } from '../../store/back
 import { readKeys } from '../../store/kv.js';
 import { when } from '../../store/operations.js';
 
-export interface Page {
+export interface ReadPage {
   /** 0 for no limit. */
   readonly limit: number;
   readonly descending: boolean;
@@ -42,7 +42,7 @@ export class ReadSet {
   }
 
   /** Reads a range. The caller passes the part that it uses to guardRange(). */
-  range(range: KeyRange, { limit, descending, keysOnly }: Page): Promise<RangeResult> {
+  range(range: KeyRange, { limit, descending, keysOnly }: ReadPage): Promise<RangeResult> {
     const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
     return this.#atRevision((revision) => this.#backend.range({ ...request, revision }, this.#left()));
   }

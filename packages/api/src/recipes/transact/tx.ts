@@ -17,7 +17,7 @@ import { RANGE, type RangeOptions } from '../../store/kv-options.js';
 import { checkLifetime, PUT, type PutSettings } from '../../store/operations.js';
 import { checkedOperation } from '../../store/txn.js';
 import { Value, type ValueParts } from '../value.js';
-import type { Page, ReadSet } from './read-set.js';
+import type { ReadPage, ReadSet } from './read-set.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
 
 export interface TxRangeOptions
@@ -155,7 +155,7 @@ export class Tx {
     return results;
   }
 
-  async #page(range: KeyRange, page: Page): Promise<readonly KeyValue[]> {
+  async #page(range: KeyRange, page: ReadPage): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
     const deletions = writes.filter(({ value }) => value === undefined).length;

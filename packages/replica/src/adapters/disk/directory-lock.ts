@@ -40,7 +40,7 @@ export interface DirectoryLock extends Ownership {
   release(): void;
 }
 
-export interface LockOptions {
+export interface DirectoryLockOptions {
   /** Called once if another process takes over the directory. The caller must then stop using the directory. */
   readonly lost?: (error: DiskError) => void;
   /**
@@ -75,7 +75,7 @@ const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 
 /** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
-export async function lockDirectory(root: string, options: LockOptions = {}): Promise<DirectoryLock> {
+export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
   const folder = realpathSync(root);
   for (let attempt = 1; ; attempt += 1) {
     let lock: ClaimedDirectory | undefined;
@@ -112,7 +112,7 @@ class ClaimedDirectory implements DirectoryLock {
     name: string,
     claim: DirectoryClaim,
     lock: KernelLock | undefined,
-    { lost = () => {}, stillMs = STILL_MS }: LockOptions,
+    { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions,
   ) {
     this.#folder = folder;
     this.#name = name;
@@ -128,7 +128,7 @@ class ClaimedDirectory implements DirectoryLock {
     this.#watcher = watchFor(folder, name, () => this.confirm(() => {}));
   }
 
-  static async claim(folder: string, options: LockOptions): Promise<ClaimedDirectory> {
+  static async claim(folder: string, options: DirectoryLockOptions): Promise<ClaimedDirectory> {
     const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
     // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
     const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);

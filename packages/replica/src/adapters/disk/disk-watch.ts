@@ -11,7 +11,7 @@ const PACED: ReadonlySet<string> = new Set(['create', 'remove']);
 /** Milliseconds between two reports of the same hang. */
 const REPEAT_MS = 60_000;
 
-export interface DiskOperation {
+export interface PendingDiskOperation {
   readonly operation: string;
   readonly file: string;
   readonly begunMs: number;
@@ -30,10 +30,10 @@ export interface DiskWatchOptions {
 export class DiskWatch {
   readonly #clock: Clock;
   /** The operations in flight, the oldest first. There are rarely more than two. */
-  readonly #running: DiskOperation[] = [];
+  readonly #running: PendingDiskOperation[] = [];
   #options: DiskWatchOptions | undefined;
   #endedMs: number;
-  #hung: DiskOperation | undefined;
+  #hung: PendingDiskOperation | undefined;
   #reportedMs = 0;
 
   constructor(clock: Clock) {
@@ -52,14 +52,14 @@ export class DiskWatch {
     return hung && { operation: hung.operation, milliseconds: Math.round(this.#clock.nowMs() - hung.begunMs) };
   }
 
-  begin(operation: string, file: string): DiskOperation | undefined {
+  begin(operation: string, file: string): PendingDiskOperation | undefined {
     if (PACED.has(operation)) return undefined;
     const begun = { operation, file, begunMs: this.#clock.nowMs(), isSeen: false };
     this.#running.push(begun);
     return begun;
   }
 
-  end(ended: DiskOperation | undefined): void {
+  end(ended: PendingDiskOperation | undefined): void {
     if (ended === undefined) return;
     const at = this.#running.indexOf(ended);
     this.#running.copyWithin(at, at + 1).pop();
@@ -93,7 +93,7 @@ export class DiskWatch {
     for (const running of this.#running) running.isSeen = true;
   }
 
-  #report(event: 'disk-hangs' | 'disk-recovered', { operation, file, begunMs }: DiskOperation): void {
+  #report(event: 'disk-hangs' | 'disk-recovered', { operation, file, begunMs }: PendingDiskOperation): void {
     const milliseconds = Math.round(this.#clock.nowMs() - begunMs);
     this.#options?.trace.event(event, { directory: this.#options.directory, operation, file, milliseconds });
   }

@@ -13,7 +13,7 @@ export class PasswordsBusyError extends Error {
   override readonly name: string = 'PasswordsBusyError';
 }
 
-interface Job {
+interface PasswordTask {
   /** Runs the job and settles its promise. Never rejects. */
   readonly run: () => Promise<void>;
   readonly reject: (error: Error) => void;
@@ -21,7 +21,7 @@ interface Job {
 
 export class PasswordQueue {
   /** The waiting jobs of each source that has any, in the order of the sources' next turns. */
-  readonly #lines = new Map<string, Job[]>();
+  readonly #lines = new Map<string, PasswordTask[]>();
   #jobs = 0;
 
   /** Queues a job. The job is skipped if isWanted() returns false when its turn comes. May reject with a PasswordsBusyError. */
@@ -41,7 +41,7 @@ export class PasswordQueue {
   }
 
   /** Refuses the newest job of the source that has the most jobs. In a tie, the job that has just arrived is refused. */
-  #shed(source: string, line: Job[]): void {
+  #shed(source: string, line: PasswordTask[]): void {
     let longest = { source, line };
     for (const [other, jobs] of this.#lines)
       if (jobs.length > longest.line.length) longest = { source: other, line: jobs };

@@ -26,13 +26,13 @@ import { MARKS_CODE } from '../../wire/codes.js';
 import { WireError } from '../../wire/error.js';
 import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
 import { frameReader, readShortString } from '../../wire/reader.js';
-import { commonVersion, FIRST_VERSION, type Versions } from '../../wire/versions.js';
-import { ByteWriter } from '../../wire/writer.js';
+import { commonVersion, FIRST_VERSION, type VersionRange } from '../../wire/versions.js';
+import { WireWriter } from '../../wire/writer.js';
 import { asciiHost } from './ascii-host.js';
 
 /** The first handshake message, in which the dialling member identifies itself. */
 export interface Hello {
-  readonly speaks: Versions;
+  readonly speaks: VersionRange;
   readonly clusterId: number;
   readonly from: number;
   readonly to: number;
@@ -52,8 +52,8 @@ export const HELLO_MARKS_MAX = 9;
  */
 export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
 
-export interface Answer {
-  readonly speaks: Versions;
+export interface HandshakeAnswer {
+  readonly speaks: VersionRange;
   /** Id of the answering member. */
   readonly from: number;
   readonly refusal: RefusalReason | undefined;
@@ -78,12 +78,12 @@ const QUERY_VERSION = 1;
 const REPLACEMENT_VERSION = 2;
 
 /** The request of a member that is being repaired (member/repair/new-id.ts). */
-export interface Replacement extends ReplaceRequest {
+export interface ReplacementRequest extends ReplaceRequest {
   readonly clusterId: number;
 }
 
 /** A number asks for the peer's view, and is the sender's prospective member id, or 0 if unknown. */
-export type Query = number | Replacement;
+export type Query = number | ReplacementRequest;
 
 export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
 
@@ -121,7 +121,7 @@ export function helloAddress(address: string): string {
 
 /** Throws a RangeError if a field is longer than allowed. */
 export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
-  const writer = new ByteWriter(platform);
+  const writer = new WireWriter(platform);
   writeVersions(writer, hello.speaks);
   writer.varint(hello.clusterId);
   writer.varint(hello.from);
@@ -142,8 +142,8 @@ export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
 export function decodeHello(
   platform: Platform,
   body: Uint8Array,
-  own: Versions,
-): Hello | { readonly speaks: Versions } {
+  own: VersionRange,
+): Hello | { readonly speaks: VersionRange } {
   const reader = frameReader(body);
   const speaks = readVersions(reader);
   if (commonVersion(own, speaks) === undefined) return { speaks };
@@ -159,7 +159,7 @@ export function decodeHello(
   return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
 }
 
-function writeMarks(writer: ByteWriter, marks: readonly DirectoryMark[], version: number): void {
+function writeMarks(writer: WireWriter, marks: readonly DirectoryMark[], version: number): void {
   writer.varint(marks.length);
   for (const { id, mark } of marks) {
     writer.varint(id);
@@ -180,7 +180,7 @@ function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[
 
 /** Encodes the payload of a frame that replaces the marks of the connection's hello. */
 export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
-  const writer = new ByteWriter(platform);
+  const writer = new WireWriter(platform);
   writer.u8(MARKS_CODE);
   writeMarks(writer, marks, SINCE.directoryMarkUpdates);
   return writer.take();
@@ -195,8 +195,8 @@ export function decodeMarksFrame(frame: Uint8Array): readonly DirectoryMark[] | 
   return marks;
 }
 
-export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {
-  const writer = new ByteWriter(platform);
+export function encodeAnswer(platform: Platform, answer: HandshakeAnswer): Uint8Array {
+  const writer = new WireWriter(platform);
   writeVersions(writer, answer.speaks);
   writer.varint(answer.from);
   writer.u8(REFUSALS.indexOf(answer.refusal));
@@ -204,7 +204,7 @@ export function encodeAnswer(platform: Platform, answer: Answer): Uint8Array {
 }
 
 /** Throws a WireError if the body is malformed. */
-export function decodeAnswer(body: Uint8Array): Answer {
+export function decodeAnswer(body: Uint8Array): HandshakeAnswer {
   const reader = frameReader(body);
   const speaks = readVersions(reader);
   const from = reader.varint();
@@ -215,16 +215,16 @@ export function decodeAnswer(body: Uint8Array): Answer {
 }
 
 /** Returns the versions that the body of a hello or a response offers. Throws a WireError if the body is malformed. */
-export function offerOf(body: Uint8Array): Versions {
+export function offerOf(body: Uint8Array): VersionRange {
   return readVersions(frameReader(body));
 }
 
-function writeVersions(writer: ByteWriter, { lowest, highest }: Versions): void {
+function writeVersions(writer: WireWriter, { lowest, highest }: VersionRange): void {
   writer.varint(highest);
   if (highest > FIRST_VERSION.highest) writer.varint(lowest);
 }
 
-function readVersions(reader: ByteReader): Versions {
+function readVersions(reader: ByteReader): VersionRange {
   const highest = reader.varint();
   if (highest <= FIRST_VERSION.highest) return { lowest: highest, highest };
   const lowest = reader.varint();
@@ -236,12 +236,12 @@ function readVersions(reader: ByteReader): Versions {
  * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may append fields that
  * this member does not know, so their trailing bytes are ignored.
  */
-function endOf(reader: ByteReader, { highest }: Versions): void {
+function endOf(reader: ByteReader, { highest }: VersionRange): void {
   if (highest <= FIRST_VERSION.highest) reader.finish();
 }
 
 export function encodeQuery(platform: Platform, query: Query): Uint8Array {
-  const writer = new ByteWriter(platform);
+  const writer = new WireWriter(platform);
   if (typeof query === 'number') {
     writer.varint(QUERY_VERSION);
     writer.varint(query);
@@ -264,7 +264,7 @@ export function decodeQuery(body: Uint8Array): number | undefined {
 }
 
 /** Returns undefined for any other query. Throws a WireError if the query is malformed. */
-export function decodeReplacement(platform: Platform, body: Uint8Array): Replacement | undefined {
+export function decodeReplacement(platform: Platform, body: Uint8Array): ReplacementRequest | undefined {
   const reader = frameReader(body);
   if (reader.varint() !== REPLACEMENT_VERSION) return undefined;
   const clusterId = reader.varint();
@@ -276,7 +276,7 @@ export function decodeReplacement(platform: Platform, body: Uint8Array): Replace
 
 /** Encodes the response to a membership query. Throws a RangeError if the response exceeds DIRECTORY_BYTES_MAX. */
 export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
-  const writer = new ByteWriter(platform);
+  const writer = new WireWriter(platform);
   writer.varint(QUERY_VERSION);
   writer.bytes(json);
   return envelope(platform, 'view', writer.take());
@@ -338,7 +338,7 @@ export class HandshakeReader {
 export function envelope(platform: Platform, side: HandshakeSide, body: Uint8Array): Uint8Array {
   const { magic, bytesMax } = SIDES[side];
   if (body.length > bytesMax) throw new RangeError(`a handshake of ${body.length} bytes`);
-  const writer = new ByteWriter(platform);
+  const writer = new WireWriter(platform);
   for (const byte of magic) writer.u8(byte);
   writer.u32(body.length);
   writer.u32(platform.crc32(body, 0));

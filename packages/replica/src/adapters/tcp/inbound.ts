@@ -11,19 +11,19 @@ import type { Platform } from '@quorate/store';
 import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import { WireError } from '../../wire/error.js';
 import { DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
-import { commonVersion, FIRST_VERSION, type Versions } from '../../wire/versions.js';
+import { commonVersion, FIRST_VERSION, type VersionRange } from '../../wire/versions.js';
 import { forget, later } from '../system/timers.js';
 import { readDirectly } from './direct-reads.js';
 import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './framing.js';
 import {
-  type Answer,
   decodeHello,
   decodeQuery,
   decodeReplacement,
   encodeAnswer,
   encodeView,
+  type HandshakeAnswer,
   type Hello,
-  type Replacement,
+  type ReplacementRequest,
 } from './handshake.js';
 import type { JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
@@ -38,14 +38,14 @@ export interface TcpInboundOptions {
   readonly socket: Socket;
   readonly platform: Platform;
   readonly limits: TcpLimits;
-  readonly versions: Versions;
+  readonly versions: VersionRange;
   readonly token: JoinToken | undefined;
   /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
-  readonly judge: (hello: Hello) => Answer['refusal'];
+  readonly judge: (hello: Hello) => HandshakeAnswer['refusal'];
   /** Answers a query from a process that is not a member yet. */
   readonly view: (about: number) => Uint8Array;
   /** Answers a member that asks for a new id. */
-  readonly replace: ((request: Replacement, respond: (json: Uint8Array) => void) => void) | undefined;
+  readonly replace: ((request: ReplacementRequest, respond: (json: Uint8Array) => void) => void) | undefined;
   readonly memberId: number;
   /** Called once a peer is accepted, before any of its frames are delivered. */
   readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;

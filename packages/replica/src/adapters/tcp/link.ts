@@ -30,11 +30,17 @@ import type { DirectoryMark } from '../../core/members/directory-marks.js';
 import type { Channel, PeerAddress } from '../../seams/network.js';
 import type { RandomStream } from '../../seams/random.js';
 import type { Tracer } from '../../seams/trace.js';
-import { commonVersion, describeMismatch, nextOffer, type Versions } from '../../wire/versions.js';
+import { commonVersion, describeMismatch, nextOffer, type VersionRange } from '../../wire/versions.js';
 import { forget, later } from '../system/timers.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
-import { type Answer, decodeAnswer, encodeMarksFrame, HELLO_MARKS_MAX, type RefusalReason } from './handshake.js';
+import {
+  decodeAnswer,
+  encodeMarksFrame,
+  type HandshakeAnswer,
+  HELLO_MARKS_MAX,
+  type RefusalReason,
+} from './handshake.js';
 import { type JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
 import { DiallingHandshake } from './proof.js';
@@ -49,9 +55,9 @@ export interface TcpLinkOptions {
   readonly jitter: RandomStream;
   readonly counters: PeerCounters;
   /** The protocol versions that this member supports. */
-  readonly versions: Versions;
+  readonly versions: VersionRange;
   /** Encodes a handshake message that offers the given protocol versions. */
-  readonly hello: (speaks: Versions, marks: readonly DirectoryMark[]) => Uint8Array;
+  readonly hello: (speaks: VersionRange, marks: readonly DirectoryMark[]) => Uint8Array;
   /** Returns the data directories that this member knows, as the same array until they change. */
   readonly marks: () => readonly DirectoryMark[];
   /** Called when a connection was lost or could not be made. */
@@ -78,7 +84,7 @@ export class TcpLink {
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
   /** The protocol versions that this link offered in its last handshake. */
-  #offer: Versions;
+  #offer: VersionRange;
   #version: number | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
   #isExcused = false;
@@ -137,7 +143,7 @@ export class TcpLink {
     this.dial();
   }
 
-  #dial(offer: Versions): void {
+  #dial(offer: VersionRange): void {
     forget(this.#timer);
     this.#state = 'dialling';
     this.#offer = offer;
@@ -270,7 +276,7 @@ export class TcpLink {
     }
   }
 
-  #opened({ speaks }: Answer, isExcused: boolean): void {
+  #opened({ speaks }: HandshakeAnswer, isExcused: boolean): void {
     forget(this.#timer);
     this.#state = 'open';
     this.#version = commonVersion(this.#offer, speaks);
@@ -288,13 +294,13 @@ export class TcpLink {
    * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again, because the peer may have
    * been upgraded.
    */
-  #dialAgain(socket: Socket, offer: Versions): void {
+  #dialAgain(socket: Socket, offer: VersionRange): void {
     this.#socket = undefined;
     socket.destroy();
     this.#dial(offer);
   }
 
-  #refused(socket: Socket, { refusal, speaks }: Answer): void {
+  #refused(socket: Socket, { refusal, speaks }: HandshakeAnswer): void {
     const reason = refusal ?? 'other-member';
     this.#socket = undefined;
     socket.destroy();

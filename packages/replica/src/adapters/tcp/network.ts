@@ -22,7 +22,7 @@ import {
 import type { Channel, Network, NetworkInput, PeerAddress } from '../../seams/network.js';
 import type { Random, RandomStream } from '../../seams/random.js';
 import { noTrace, type Tracer } from '../../seams/trace.js';
-import { VERSIONS, type Versions } from '../../wire/versions.js';
+import { VERSIONS, type VersionRange } from '../../wire/versions.js';
 import { forget, next, repeatedly } from '../system/timers.js';
 import { frameBytes } from './frame-queue.js';
 import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
@@ -61,7 +61,7 @@ export interface TcpNetworkOptions {
   readonly trace?: Tracer | undefined;
   readonly limits?: Partial<TcpLimits> | undefined;
   /** The protocol versions that this member supports. Default: VERSIONS. */
-  readonly versions?: Versions | undefined;
+  readonly versions?: VersionRange | undefined;
 }
 
 export interface PeerStats extends Readonly<PeerCounters> {
@@ -94,7 +94,7 @@ export class TcpNetwork implements Network {
   readonly #options: TcpNetworkOptions;
   readonly #transport: Transport;
   readonly #limits: TcpLimits;
-  readonly #versions: Versions;
+  readonly #versions: VersionRange;
   readonly #trace: Tracer;
   readonly #jitter: RandomStream;
   /** One server for each address. */

@@ -15,7 +15,7 @@ import type { Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { WireError } from '../../wire/error.js';
-import type { Versions } from '../../wire/versions.js';
+import type { VersionRange } from '../../wire/versions.js';
 import { encodeAnswer, envelope, type HandshakeMessage, HandshakeReader, offerOf } from './handshake.js';
 import { type JoinToken, PROOF_BYTES } from './join-token.js';
 
@@ -97,13 +97,13 @@ export class DiallingHandshake {
 
 export class AcceptingHandshake {
   readonly #end: HandshakeEnd;
-  readonly #versions: Versions | undefined;
+  readonly #versions: VersionRange | undefined;
   #reader: HandshakeReader;
   /** The first message and this side's nonce, while the proof is due. */
   #challenged: { readonly first: HandshakeMessage; readonly nonce: Uint8Array } | undefined;
 
   /** Without `versions`, hellos pass unproven. That is for a listener that answers none. */
-  constructor(end: HandshakeEnd, versions: Versions | undefined) {
+  constructor(end: HandshakeEnd, versions: VersionRange | undefined) {
     this.#end = end;
     this.#versions = versions;
     this.#reader = new HandshakeReader(end.platform, 'hello', 'query');
@@ -145,7 +145,7 @@ export class AcceptingHandshake {
     if (isRefused) throw refusal(this.#end, proof.length === 0 ? NO_TOKEN : OTHER_TOKEN);
   }
 
-  #old(token: JoinToken, hello: HandshakeMessage, versions: Versions): Received {
+  #old(token: JoinToken, hello: HandshakeMessage, versions: VersionRange): Received {
     const { platform, socket } = this.#end;
     const isExcused = token.demandsProof(socket);
     if (!isExcused || token.admitsOldCallers) return { ...hello, isExcused };

@@ -5,7 +5,7 @@
 import type { X509Certificate } from 'node:crypto';
 import type { SecureContext, SecureContextOptions } from 'node:tls';
 import { isDeepStrictEqual } from 'node:util';
-import type { Purpose } from '@quorate/api/node/tls-files';
+import type { CertificatePurpose } from '@quorate/api/node/tls-files';
 import { WatchedFiles } from '../system/watched-files.js';
 import { contentsOf, filesOf, type Material, materialOf } from './material.js';
 import type { TlsOptions } from './options.js';
@@ -94,7 +94,7 @@ export class TlsCredentials {
   }
 
   /** Explains for which of the purposes others will refuse this port's certificate. */
-  unfitFor(...purposes: readonly Purpose[]): readonly string[] {
+  unfitFor(...purposes: readonly CertificatePurpose[]): readonly string[] {
     return purposes.flatMap((purpose) => this.#loaded.unfit[purpose] ?? []);
   }
 

@@ -6,9 +6,9 @@ import { createSecureContext, type SecureContext, type SecureContextOptions } fr
 import { unreadable } from '@quorate/api/common/unreadable';
 import {
   anchorOf,
+  type CertificatePurpose,
   certificatesIn,
   checkPair,
-  type Purpose,
   type TlsFile,
   unfitness,
 } from '@quorate/api/node/tls-files';
@@ -18,10 +18,10 @@ import type { TlsOptions } from './options.js';
 import { mergeRevocations, type Revocations, readRevocations } from './revocations.js';
 
 /** The content of each file that exists, by path. */
-export type Contents = ReadonlyMap<string, Buffer>;
+export type TlsFileContents = ReadonlyMap<string, Buffer>;
 
 export interface Material {
-  readonly contents: Contents;
+  readonly contents: TlsFileContents;
   readonly server: SecureContextOptions;
   readonly dialling: SecureContext;
   readonly client: SecureContextOptions;
@@ -29,7 +29,7 @@ export interface Material {
   readonly revocations: Revocations;
   readonly expiry: { readonly file: string; readonly atMs: number };
   /** For each purpose, the reason why others will refuse this port's certificate. */
-  readonly unfit: Readonly<Record<Purpose, string | undefined>>;
+  readonly unfit: Readonly<Record<CertificatePurpose, string | undefined>>;
 }
 
 export function filesOf(options: TlsOptions): readonly string[] {
@@ -38,7 +38,7 @@ export function filesOf(options: TlsOptions): readonly string[] {
   return [...new Set(all.flatMap((file) => file ?? []))];
 }
 
-export async function contentsOf(options: TlsOptions): Promise<Contents> {
+export async function contentsOf(options: TlsOptions): Promise<TlsFileContents> {
   const contents = new Map<string, Buffer>();
   for (const file of filesOf(options)) {
     try {
@@ -53,7 +53,7 @@ export async function contentsOf(options: TlsOptions): Promise<Contents> {
 }
 
 /** Throws an Error that names the unusable file and the cause. */
-export function materialOf(options: TlsOptions, contents: Contents): Material {
+export function materialOf(options: TlsOptions, contents: TlsFileContents): Material {
   const { certFile, keyFile, caFile, minVersion = 'TLSv1.2', maxVersion, cipherSuites } = options;
   const { clientCertFile = certFile, clientKeyFile = keyFile } = options;
   const file = (name: string): TlsFile => ({ name, content: contents.get(name) ?? '' });

@@ -24,7 +24,7 @@ export type BootStep =
    * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a Consulted object. During this step, this member
    * answers the same query from its peers with the view in `own`.
    */
-  | ({ readonly kind: 'consult'; readonly pauseMs: number } & Question)
+  | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootQuestion)
   /** Gives the caller a last chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
   /** Looks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
@@ -33,7 +33,7 @@ export type BootStep =
 /** Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second (tcp/limits.ts). */
 export const CALLER_MS = 1_500;
 
-export type BootAnswer = undefined | JoinAnswer | Caller | Consulted | BackupAnswer;
+export type BootAnswer = undefined | JoinAnswer | CallingPeer | Consulted | BackupAnswer;
 
 export type BackupAnswer =
   /** `again` follows a pause, if the bucket could not be read or is still being written. */
@@ -87,12 +87,12 @@ export interface BootstrapList {
 }
 
 /** A peer that has connected to this member. The connection proves that the peer's cluster has already added this member. */
-export interface Caller {
+export interface CallingPeer {
   readonly clusterId: number;
   readonly from: number;
 }
 
-export interface Question {
+export interface BootQuestion {
   readonly others: readonly PeerAddress[];
   /** The member id to look up; 0 if unknown. */
   readonly about: number;

@@ -13,7 +13,7 @@ import { WAL_DIRECTORY } from '../../wal/format/segment.js';
 import { FORMER_IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
 import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
 import type { WalOptions } from '../../wal/wal.js';
-import { VERSIONS, type Versions } from '../../wire/versions.js';
+import { VERSIONS, type VersionRange } from '../../wire/versions.js';
 import { memberIdText } from '../common/member-id.js';
 import { viewOfNewcomer } from '../members/peer-view.js';
 import { outgrown } from '../state/command-version.js';
@@ -22,7 +22,7 @@ import {
   type Booting,
   type BootstrapList,
   CALLER_MS,
-  type Caller,
+  type CallingPeer,
   type JoinAnswer,
   type JoiningMember,
   type Membership,
@@ -56,7 +56,7 @@ export interface BootOptions
   /** Overrides of BOOTSTRAP_TIMES, for simulations. */
   readonly times?: Partial<BootstrapTimes>;
   /** Protocol versions that this member supports. Default: VERSIONS. */
-  readonly versions?: Versions | undefined;
+  readonly versions?: VersionRange | undefined;
 }
 
 export interface BootSeams extends RecoverySeams {
@@ -217,7 +217,7 @@ function* findOnce(
  * split brain).
  */
 function* refuseIfKnown(): Booting<void> {
-  const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as Caller | undefined;
+  const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as CallingPeer | undefined;
   if (caller === undefined) return;
   throw new StartRefused(
     `join returned nothing, but member ${memberIdText(caller.from)} of cluster ${memberIdText(caller.clusterId)} knows this member already: ` +

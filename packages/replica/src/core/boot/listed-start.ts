@@ -12,16 +12,16 @@ import { dialAddress } from '../members/peer-urls.js';
 import { type PeerView, viewOfNewcomer } from '../members/peer-view.js';
 import {
   type Booting,
+  type BootQuestion,
   type BootstrapList,
   type Consulted,
   type Membership,
-  type Question,
   StartRefused,
 } from './boot-steps.js';
 import { commonBootstrapBatch, type FoundingMember, recordOf } from './bootstrap.js';
 import { mayBootstrap } from './may-bootstrap.js';
 import type { Restoring } from './restoring.js';
-import { type Joining, type JoiningPlan, judgeJoining, type Verdict } from './static-bootstrap.js';
+import { type BootstrapVerdict, type Joining, type JoiningPlan, judgeJoining } from './static-bootstrap.js';
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface BootstrapTimes {
@@ -75,7 +75,7 @@ interface Meeting extends Omit<Founding, 'times'> {
   readonly identity: Identity;
   readonly list: BootstrapList;
   readonly self: FoundingMember;
-  readonly question: Question;
+  readonly question: BootQuestion;
 }
 
 /** The result of waiting for the listed members: a cluster to join, a cluster to begin or to complete, or a stale list. */
@@ -136,7 +136,7 @@ function awaitListed(meeting: Meeting): Booting<Met> {
   // A restored cluster has the list's member ids under another cluster id.
   const isRestored = ({ isMember, clusterId, memberId }: PeerView): boolean =>
     isMember && clusterId !== list.clusterId && list.members.some(({ id }) => id === memberId);
-  return consult(seams, times, question, (views, elapsedMs, isRefused): Verdict<Met> => {
+  return consult(seams, times, question, (views, elapsedMs, isRefused): BootstrapVerdict<Met> => {
     const isLastCall = elapsedMs >= times.lastCallMs;
     if (restoring !== undefined && !hasBelonged && views.some(isRestored)) {
       const isComplete = isLastCall || views.length === question.others.length;
@@ -155,7 +155,7 @@ function awaitListed(meeting: Meeting): Booting<Met> {
 function awaitRestore(meeting: Meeting): Booting<Met> {
   const { seams, times, list, self, question } = meeting;
   const [first] = list.members.map(({ name }) => name).toSorted();
-  return consult(seams, times, question, (views, elapsedMs): Verdict<Met> => {
+  return consult(seams, times, question, (views, elapsedMs): BootstrapVerdict<Met> => {
     if (views.some(({ isMember }) => isMember)) return { kind: 'go', value: 'begun' };
     const isEmpty = (id: number): boolean =>
       id === self.id || views.some((view) => view.memberId === id && view.clusterId === list.clusterId);
@@ -172,8 +172,8 @@ function awaitRestore(meeting: Meeting): Booting<Met> {
 function unlessOutdated(
   { isFromJoin = false, times }: Meeting,
   elapsedMs: number,
-  verdict: Verdict<Met>,
-): Verdict<Met> {
+  verdict: BootstrapVerdict<Met>,
+): BootstrapVerdict<Met> {
   const isOutdated = verdict.kind === 'wait' && isFromJoin && elapsedMs >= times.listTimeoutMs;
   return isOutdated ? { kind: 'go', value: 'outdated' } : verdict;
 }
@@ -191,8 +191,8 @@ function joined(identity: Identity, { clusterId, memberId, members }: Joining): 
 function* consult<T>(
   { clock, trace }: ListedSeams,
   times: BootstrapTimes,
-  question: Question,
-  judge: (views: readonly PeerView[], elapsedMs: number, isRefused: boolean) => Verdict<T>,
+  question: BootQuestion,
+  judge: (views: readonly PeerView[], elapsedMs: number, isRefused: boolean) => BootstrapVerdict<T>,
 ): Booting<T> {
   const begunMs = clock.nowMs();
   const isJoining = question.own.clusterId === 0;

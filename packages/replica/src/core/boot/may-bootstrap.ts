@@ -14,7 +14,7 @@
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  */
 import type { PeerView } from '../members/peer-view.js';
-import { type FoundingPlan, judgeBootstrap, type Verdict } from './static-bootstrap.js';
+import { type BootstrapVerdict, type FoundingPlan, judgeBootstrap } from './static-bootstrap.js';
 
 /** A member that bootstraps a cluster together with others. */
 export interface Cofounder {
@@ -77,7 +77,7 @@ const WAITING_FOR_REFUSING =
   'that server and restart this member';
 
 /** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */
-export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict<Bootstrap> {
+export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): BootstrapVerdict<Bootstrap> {
   if (hasBelonged) return { kind: 'refuse', reason: FORMER_MEMBER };
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
   if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
@@ -87,7 +87,7 @@ export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Verdict
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
 }
 
-function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Bootstrap> {
+function alone(findings: readonly Finding[], isLastCall: boolean): BootstrapVerdict<Bootstrap> {
   const others = findings.filter(({ kind }) => kind !== 'self');
   if (others.some(({ kind }) => kind === 'member' || kind === 'silent')) return wait(WAITING_TO_JOIN);
   const empty = 1 + others.filter(({ kind }) => kind === 'empty').length;
@@ -95,7 +95,7 @@ function alone(findings: readonly Finding[], isLastCall: boolean): Verdict<Boots
   return isLastCall ? { kind: 'go', value: { isDoubtful: true } } : wait(WAITING_FOR_OTHERS);
 }
 
-function together(size: number, self: Cofounder, findings: readonly Finding[]): Verdict<Bootstrap> {
+function together(size: number, self: Cofounder, findings: readonly Finding[]): BootstrapVerdict<Bootstrap> {
   const members = findings.filter((finding) => finding.kind === 'member');
   // A bootstrap list with this instance proves that this member was interrupted before it wrote a log, so it has never voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
@@ -135,6 +135,6 @@ export function foundersToken(founders: readonly Cofounder[]): string {
   return `quorate ${instances.join(' ')}`;
 }
 
-function wait(reason: string): Verdict<never> {
+function wait(reason: string): BootstrapVerdict<never> {
   return { kind: 'wait', reason };
 }

@@ -24,7 +24,7 @@ import { type MemberId, majorityOf } from '@quorate/raft';
 import { memberIdText } from '../common/member-id.js';
 import type { KnownMember, PeerView } from '../members/peer-view.js';
 
-export type Verdict<T> =
+export type BootstrapVerdict<T> =
   | { readonly kind: 'wait'; readonly reason: string }
   | { readonly kind: 'go'; readonly value: T }
   /** A final refusal: retrying would not help. */
@@ -45,7 +45,7 @@ export function judgeBootstrap(
   plan: FoundingPlan,
   views: readonly PeerView[],
   isLastCall: boolean,
-): Verdict<undefined> {
+): BootstrapVerdict<undefined> {
   const { clusterId, memberId, size } = plan;
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);
   if (foreign !== undefined) {
@@ -77,7 +77,11 @@ export interface Joining {
 }
 
 /** Finds the member id that an existing cluster has assigned to this member, by matching peer URLs. */
-export function judgeJoining(plan: JoiningPlan, views: readonly PeerView[], isLastCall: boolean): Verdict<Joining> {
+export function judgeJoining(
+  plan: JoiningPlan,
+  views: readonly PeerView[],
+  isLastCall: boolean,
+): BootstrapVerdict<Joining> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
   if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster answers' };

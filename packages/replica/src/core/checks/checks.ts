@@ -56,7 +56,7 @@ interface Testimony {
   readonly origin: Origin | undefined;
 }
 
-export class Checks {
+export class MemberChecks {
   /** Numbers of the results that this member has applied since its start. */
   readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
   readonly #options: ReplicaOptions;

@@ -10,7 +10,7 @@ const SETTLE_MS = 60_000;
 /** A check that was not equal is repeated after this fraction of the interval, once all members are there. */
 const RETRY_SHARE = 1 / 12;
 
-export interface Situation {
+export interface CheckSituation {
   /** 0 turns scheduled checks off. */
   readonly intervalMs: number;
   readonly dateMs: number;
@@ -22,7 +22,7 @@ export interface Situation {
   isComplete(): boolean;
 }
 
-export function isCheckDue(last: CheckRecord | undefined, situation: Situation): boolean {
+export function isCheckDue(last: CheckRecord | undefined, situation: CheckSituation): boolean {
   const { intervalMs, dateMs, runningMs, clusterVersion } = situation;
   const wasReplaced =
     last !== undefined && last.result !== 'equal' && last.members.some(({ id }) => !situation.isMember(id));

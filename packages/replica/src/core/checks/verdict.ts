@@ -1,9 +1,9 @@
 /** Decides what the members' hashes mean: the result, who differs, who is stopped for repair, and whether to raise the alarm. */
 import { type MemberId, majorityOf } from '@quorate/raft';
 import type { CheckedMember, CheckResult, CheckStatus } from '../members/check-record.js';
-import { countWitnesses, type Holder } from './witnesses.js';
+import { countWitnesses, type StateHolder } from './witnesses.js';
 
-export interface Witness extends Holder {
+export interface Witness extends StateHolder {
   readonly name: string;
   readonly isVoter: boolean;
   /** Undefined if the member has sent no hash. */

@@ -3,13 +3,13 @@ import type { MemberId } from '@quorate/raft';
 import type { Origin } from '../../wire/index.js';
 import { UNKNOWN_SOURCE } from '../members/origin.js';
 
-export interface Holder {
+export interface StateHolder {
   readonly id: MemberId;
   readonly origin: Origin;
 }
 
 /** Copies from before `sinceIndex` count as independent. A state of unknown origin is a witness only if there is no other. */
-export function countWitnesses(holders: readonly Holder[], sinceIndex = 0): number {
+export function countWitnesses(holders: readonly StateHolder[], sinceIndex = 0): number {
   let families: (readonly MemberId[])[] = [];
   for (const { id, origin } of holders) {
     const line = origin.copiedIndex < sinceIndex ? [id] : [id, ...origin.sources];

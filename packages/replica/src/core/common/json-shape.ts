@@ -1,20 +1,20 @@
 /** Validates JSON received from other members, which may run a different release. */
 
-export type Check = (value: unknown) => boolean;
+export type JsonCheck = (value: unknown) => boolean;
 
 /** A JSON schema: maps each field to a check or a nested shape. `[check]` marks an optional field. Unknown fields are allowed. */
-export type Shape<T> = {
-  readonly [Field in keyof T]-?: Check | readonly [Check] | Shape<NonNullable<T[Field]>>;
+export type JsonShape<T> = {
+  readonly [Field in keyof T]-?: JsonCheck | readonly [JsonCheck] | JsonShape<NonNullable<T[Field]>>;
 };
 
-export const isText: Check = (value) => typeof value === 'string';
-export const isFlag: Check = (value) => typeof value === 'boolean';
+export const isText: JsonCheck = (value) => typeof value === 'string';
+export const isFlag: JsonCheck = (value) => typeof value === 'boolean';
 /** Accepts non-negative integers, such as ids, terms, revisions and indexes. */
-export const isInteger: Check = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
-export const areTexts: Check = (value) => Array.isArray(value) && value.every(isText);
+export const isInteger: JsonCheck = (value) => Number.isSafeInteger(value) && (value as number) >= 0;
+export const areTexts: JsonCheck = (value) => Array.isArray(value) && value.every(isText);
 
 /** Parses and validates JSON. Returns undefined if the JSON is malformed or does not match `shape`. */
-export function shaped<T>(bytes: Uint8Array, shape: Shape<T>): T | undefined {
+export function shaped<T>(bytes: Uint8Array, shape: JsonShape<T>): T | undefined {
   const value = parsed(bytes);
   return hasShape(value, shape) ? (value as T) : undefined;
 }
@@ -30,10 +30,10 @@ export function parsed(bytes: Uint8Array): unknown {
 }
 
 interface AnyShape {
-  readonly [field: string]: Check | readonly [Check] | AnyShape;
+  readonly [field: string]: JsonCheck | readonly [JsonCheck] | AnyShape;
 }
 
-export function hasShape<T>(value: unknown, shape: Shape<T>): boolean {
+export function hasShape<T>(value: unknown, shape: JsonShape<T>): boolean {
   return isLike(value, shape);
 }
 
@@ -42,7 +42,7 @@ function isLike(value: unknown, shape: AnyShape): boolean {
   return Object.entries(shape).every(([field, expected]) => {
     const found = (value as Readonly<Record<string, unknown>>)[field];
     if (typeof expected === 'function') return expected(found);
-    if (Array.isArray(expected)) return found === undefined || (expected[0] as Check)(found);
+    if (Array.isArray(expected)) return found === undefined || (expected[0] as JsonCheck)(found);
     return isLike(found, expected as AnyShape);
   });
 }

@@ -1,7 +1,7 @@
 /** The settings of a replica, converted to internal units. */
 import type { MemberId, RaftConfig } from '@quorate/raft';
 import type { PeerAddress } from '../../seams/index.js';
-import type { Versions } from '../../wire/versions.js';
+import type { VersionRange } from '../../wire/versions.js';
 import { ENTRY_BYTES_MIN, RESULT_HEAP_BYTES, type ReplicaLimits } from './limits.js';
 
 /** How much history stays readable: see maintenance/history.ts. */
@@ -74,7 +74,7 @@ export interface ReplicaOptions extends HistoryOptions, QuotaOptions {
   /** Whether this member asks for a comparison after its start. */
   readonly checkAtStart?: boolean | undefined;
   /** Protocol versions that this member supports. Default: VERSIONS. */
-  readonly versions?: Versions | undefined;
+  readonly versions?: VersionRange | undefined;
   /** Upper limit for the cluster version (see OpenOptions). Default: the highest of `versions`. */
   readonly clusterVersionMax?: number | undefined;
   /** Overrides of REPLICA_LIMITS, for simulations. */

@@ -15,7 +15,7 @@ import { configMembers, type MemberId, type Raft } from '@quorate/raft';
 import { type Store } from '@quorate/store';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { Tracer } from '../../seams/index.js';
-import { VERSIONS, type Versions } from '../../wire/versions.js';
+import { VERSIONS, type VersionRange } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import type { ReplicaOptions } from '../common/options.js';
 import { encodeRaise, outgrown, versionOf } from '../state/command-version.js';
@@ -35,7 +35,7 @@ export type ClusterVersionOptions = Pick<ReplicaOptions, 'clusterVersionMax' | '
 
 export class ClusterVersion {
   readonly #self: MemberId;
-  readonly #versions: Versions;
+  readonly #versions: VersionRange;
   readonly #versionMax: number;
   readonly #owner: ClusterVersionOwner;
   /** The cluster version that this member last proposed, and the term of that proposal. */

@@ -24,7 +24,7 @@ export interface MaintenanceOwner {
   requestTurn(): void;
 }
 
-export class Maintenance {
+export class MaintenanceTasks {
   readonly #heapQuotaBytes: number;
   readonly #owner: MaintenanceOwner;
   /** The largest size that the store has had. */

@@ -39,7 +39,7 @@ import { DateMarks } from './date-marks.js';
 import { HistoryKeeper, type HistoryRoom } from './history.js';
 import { Lessor, type LessorOptions } from './lessor.js';
 import { hasRoomForLimits } from './limit-room.js';
-import { Maintenance } from './maintenance.js';
+import { MaintenanceTasks } from './maintenance.js';
 import { checkMarkerLeases, checkMarkerRoom } from './marker-limits.js';
 import { checkMerges } from './merge-limits.js';
 import { OverdueKeys } from './overdue-keys.js';
@@ -86,7 +86,7 @@ const REPORT_INTERVALS = 4;
 
 export class StoreDuties {
   /** The sweep, which every member runs. */
-  readonly maintenance: Maintenance;
+  readonly maintenance: MaintenanceTasks;
   readonly dates: DateMarks;
   readonly dateEntries: DateEntries;
   readonly overdue: OverdueKeys;
@@ -115,7 +115,7 @@ export class StoreDuties {
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
     this.#reservations = new Reservations(owner.platform, () => owner.store());
-    this.maintenance = new Maintenance(options, { ...owner, quotaBytes: () => this.quotaBytes });
+    this.maintenance = new MaintenanceTasks(options, { ...owner, quotaBytes: () => this.quotaBytes });
     this.#authLimits = new AuthLimits(options);
     this.#version = new ClusterVersion(options, owner);
     this.#lessor = new Lessor(options, {

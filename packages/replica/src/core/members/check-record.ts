@@ -8,7 +8,7 @@
  */
 import type { ConfigState, MemberId } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
-import { type Check, hasShape, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '../common/json-shape.js';
 
 /** `equal`: compared, and the same. `different`: compared, and not the same. `not-checked`: not compared. */
 export type CheckResult = 'equal' | 'different' | 'not-checked';
@@ -56,10 +56,10 @@ const KIND_CHECK = 0xd1;
 const KIND_RESULT = 0xd2;
 const WITH_ORIGINS = 1;
 
-const isResult: Check = (value) => value === 'equal' || value === 'different' || value === 'not-checked';
-const MEMBER: Shape<CheckedMember> = { id: isInteger, name: isText, result: isResult, hash: [isInteger] };
+const isResult: JsonCheck = (value) => value === 'equal' || value === 'different' || value === 'not-checked';
+const MEMBER: JsonShape<CheckedMember> = { id: isInteger, name: isText, result: isResult, hash: [isInteger] };
 
-export const CHECK_STATUS: Shape<CheckStatus> = {
+export const CHECK_STATUS: JsonShape<CheckStatus> = {
   result: isResult,
   index: isInteger,
   revision: isInteger,

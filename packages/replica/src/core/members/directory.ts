@@ -10,20 +10,20 @@ import { type ConfigChange, type ConfigState, configMembers, type MemberId } fro
 import { SINCE } from '@quorate/store/model/features';
 import {
   areTexts,
-  type Check,
   hasShape,
   isFlag,
   isInteger,
   isText,
+  type JsonCheck,
+  type JsonShape,
   parsed,
-  type Shape,
   shaped,
 } from '../common/json-shape.js';
 import { type CheckRecord, withinConfig } from './check-record.js';
 import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
 import { urlsOf } from './peer-urls.js';
-import { type Branch, isPlace, isTimeline, type Place, type Timeline, withPlace } from './timeline.js';
+import { type BackupDirectory, type Branch, isPlace, isTimeline, type Timeline, withPlace } from './timeline.js';
 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
@@ -84,12 +84,12 @@ export interface Publication {
   /** Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6. */
   readonly timeline?: Timeline;
   /** Set only in an entry with the id 0, from cluster version 7 on. */
-  readonly place?: Place;
+  readonly place?: BackupDirectory;
 }
 
-const FIRST_VOTER: Shape<FirstVoter> = { id: isInteger, mark: [(value) => value === (value as number) >>> 0] };
+const FIRST_VOTER: JsonShape<FirstVoter> = { id: isInteger, mark: [(value) => value === (value as number) >>> 0] };
 
-export const PUBLICATION: Shape<Publication> = {
+export const PUBLICATION: JsonShape<Publication> = {
   id: isInteger,
   name: [isText],
   peerAddress: [isText],
@@ -102,7 +102,7 @@ export const PUBLICATION: Shape<Publication> = {
   place: [isPlace],
 };
 
-const RECORDED: Shape<RecordedMember> = {
+const RECORDED: JsonShape<RecordedMember> = {
   id: isInteger,
   name: isText,
   peerAddress: isText,
@@ -113,7 +113,8 @@ const RECORDED: Shape<RecordedMember> = {
   clientUrls: [areTexts],
 };
 
-export const areMembers: Check = (value) => Array.isArray(value) && value.every((member) => hasShape(member, RECORDED));
+export const areMembers: JsonCheck = (value) =>
+  Array.isArray(value) && value.every((member) => hasShape(member, RECORDED));
 
 interface DirectoryRecord {
   readonly check?: CheckRecord | undefined;
@@ -131,7 +132,7 @@ interface DirectoryRecord {
   /** Present only while there is no timeline. */
   readonly branch?: Branch | undefined;
   /** Omitted when empty. */
-  readonly places?: readonly Place[] | undefined;
+  readonly places?: readonly BackupDirectory[] | undefined;
   /** Present only in a snapshot that a member has taken or sent. It describes that member, and is not replicated. */
   readonly origin?: OriginStamp | undefined;
 }
@@ -185,7 +186,7 @@ export class Directory {
   #firstVoters: readonly FirstVoter[] = [];
   #timeline: Timeline | undefined;
   #branch: Branch | undefined;
-  #places: readonly Place[] = [];
+  #places: readonly BackupDirectory[] = [];
   #stamp: unknown;
   /** Cached results of encode() and list(), which are called often. Cleared on every change. */
   #encoded: Uint8Array | undefined;
@@ -263,7 +264,7 @@ export class Directory {
     return this.#timeline;
   }
 
-  get places(): readonly Place[] {
+  get places(): readonly BackupDirectory[] {
     return this.#places;
   }
 
@@ -409,7 +410,7 @@ export class Directory {
   }
 
   /** The directory of a new cluster with these members. A restored cluster has the `branch` and the `places` of its backup. */
-  static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly Place[]): Directory {
+  static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly BackupDirectory[]): Directory {
     return Directory.#of({ members, removed: [], branch, places });
   }
 

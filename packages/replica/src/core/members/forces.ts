@@ -3,7 +3,7 @@
  * its history from the last commit until the force may not be the one that clients saw.
  */
 import { SINCE } from '@quorate/store/model/features';
-import { hasShape, isInteger, type Shape } from '../common/json-shape.js';
+import { hasShape, isInteger, type JsonShape } from '../common/json-shape.js';
 
 /** The forced member's knowledge at its start. */
 export interface Forcing {
@@ -22,7 +22,7 @@ export interface Force extends Forcing {
 }
 
 const FORCES_MAX = 16;
-const FORCING: Shape<Forcing> = {
+const FORCING: JsonShape<Forcing> = {
   timeMs: isInteger,
   clusterVersion: isInteger,
   commitIndex: isInteger,

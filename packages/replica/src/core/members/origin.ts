@@ -7,7 +7,7 @@
  */
 import type { MemberId } from '@quorate/raft';
 import type { Origin } from '../../wire/index.js';
-import { hasShape, isInteger, type Shape } from '../common/json-shape.js';
+import { hasShape, isInteger, type JsonShape } from '../common/json-shape.js';
 import type { CheckRecord } from './check-record.js';
 
 /** The source of a state that may be a copy of any member's state. No member has this id. */
@@ -23,7 +23,7 @@ export interface OriginStamp extends Origin {
   readonly holder: MemberId;
 }
 
-const STAMP: Shape<OriginStamp> = {
+const STAMP: JsonShape<OriginStamp> = {
   holder: isInteger,
   sources: (value) => Array.isArray(value) && value.every(isInteger),
   copiedIndex: isInteger,

@@ -8,7 +8,7 @@
  *
  * A cluster that has never had a backup has neither, so its state keeps the bytes of version 5.
  */
-import { type Check, hasShape, isInteger, isText, type Shape } from '../common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '../common/json-shape.js';
 
 /** The place where a history has left a timeline. */
 export interface Branch {
@@ -25,7 +25,7 @@ export interface Timeline {
 }
 
 /** A directory to which the cluster has uploaded. A new member learns from it that a bare mount point is no new place. */
-export interface Place {
+export interface BackupDirectory {
   readonly url: string;
   /** The number that a leader has last left in the directory. */
   readonly generation: number;
@@ -34,14 +34,14 @@ export interface Place {
 const PLACES_MAX = 8;
 
 /** Returns the places, oldest first, after an upload to `place`. */
-export function withPlace(places: readonly Place[], place: Place): readonly Place[] {
+export function withPlace(places: readonly BackupDirectory[], place: BackupDirectory): readonly BackupDirectory[] {
   return [...places.filter(({ url }) => url !== place.url), place].slice(-PLACES_MAX);
 }
 
-export const isPlace: Check = (value) => hasShape<Place>(value, { url: isText, generation: isInteger });
+export const isPlace: JsonCheck = (value) => hasShape<BackupDirectory>(value, { url: isText, generation: isInteger });
 
-const isId: Check = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
-const BRANCH: Shape<Branch> = { id: isId, index: isInteger };
+const isId: JsonCheck = (value) => typeof value === 'string' && /^[\da-f]{16}$/.test(value);
+const BRANCH: JsonShape<Branch> = { id: isId, index: isInteger };
 
-export const isTimeline: Check = (value) =>
+export const isTimeline: JsonCheck = (value) =>
   hasShape<Timeline>(value, { id: isId, parent: [(parent) => hasShape(parent, BRANCH)] });

@@ -2,7 +2,16 @@
 import type { MemberId } from '@quorate/raft';
 import type { NamedAuthor, Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';
-import { areTexts, type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../common/json-shape.js';
+import {
+  areTexts,
+  hasShape,
+  isFlag,
+  isInteger,
+  isText,
+  type JsonCheck,
+  type JsonShape,
+  shaped,
+} from '../common/json-shape.js';
 import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from '../members/directory.js';
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
 import type { ReplaceRequest } from '../members/replacement.js';
@@ -70,7 +79,7 @@ export function encodeJson(value: AdminOperation | AdminAnswer | Failure): Uint8
   return new TextEncoder().encode(JSON.stringify(value));
 }
 
-const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<AdminTask, { kind: Kind }>> } = {
+const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: JsonShape<Extract<AdminTask, { kind: Kind }>> } = {
   add: {
     kind: isText,
     request: {
@@ -97,7 +106,7 @@ const OPERATIONS: { readonly [Kind in AdminOperation['kind']]: Shape<Extract<Adm
   },
 };
 
-const isCaller: Check = (value) => hasShape<NamedAuthor>(value, { user: isText, revision: isInteger });
+const isCaller: JsonCheck = (value) => hasShape<NamedAuthor>(value, { user: isText, revision: isInteger });
 
 /** Returns undefined if the data is malformed or the operation is unknown to this release. */
 export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
@@ -106,9 +115,9 @@ export function decodeOperation(bytes: Uint8Array): AdminOperation | undefined {
   return shaped<AdminOperation>(bytes, { ...OPERATIONS[kind as AdminOperation['kind']], caller: [isCaller] });
 }
 
-const isCommandStatus: Check = (value) => value === null || value === NEVER || isInteger(value);
+const isCommandStatus: JsonCheck = (value) => value === null || value === NEVER || isInteger(value);
 
-const ANSWER: Shape<AdminAnswer> = {
+const ANSWER: JsonShape<AdminAnswer> = {
   clusterId: isInteger,
   memberId: isInteger,
   members: areMembers,
@@ -121,7 +130,7 @@ export function decodeAnswer(bytes: Uint8Array): AdminAnswer | undefined {
   return shaped(bytes, ANSWER);
 }
 
-const FAILURE: Shape<Failure> = {
+const FAILURE: JsonShape<Failure> = {
   ok: (value) => value === false,
   code: isText,
   outcome: (value) => value === 'rejected' || value === 'unknown' || value === 'invalid',

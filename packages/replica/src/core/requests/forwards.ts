@@ -32,7 +32,7 @@
  */
 import type { LogPosition } from '@quorate/raft/internal';
 import type { Platform } from '../../seams/index.js';
-import { ByteWriter, type Forward, type ForwardReply, frameReader } from '../../wire/index.js';
+import { type Forward, type ForwardReply, frameReader, WireWriter } from '../../wire/index.js';
 import { FORWARD_PART_BYTES_MAX } from '../common/limits.js';
 
 /**
@@ -75,10 +75,10 @@ export function forwardKind({ body }: Forward): ForwardKind {
 }
 
 export class ReplyBodies {
-  readonly #writer: ByteWriter;
+  readonly #writer: WireWriter;
 
   constructor(platform: Platform) {
-    this.#writer = new ByteWriter(platform);
+    this.#writer = new WireWriter(platform);
   }
 
   placed({ index, term }: LogPosition): Uint8Array {

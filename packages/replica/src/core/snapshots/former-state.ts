@@ -4,7 +4,7 @@
  */
 import type { Disk, DiskDone, Platform } from '../../seams/index.js';
 import { type DirectoryIds, SYNC_BYTES, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';
-import { inOrder, type Step } from '../../wal/steps.js';
+import { type DiskStep, inOrder } from '../../wal/steps.js';
 import { framedState } from '../state/framed-state.js';
 import type { FrozenState } from '../state/state-machine.js';
 
@@ -47,10 +47,10 @@ export function saveFormerState(
   let offset = 0;
   let syncedBytes = 0;
   const whileWanted =
-    (step: Step): Step =>
+    (step: DiskStep): DiskStep =>
     (next) =>
       isWanted() ? step(next) : state.release();
-  const writeRest: Step = whileWanted((next) => {
+  const writeRest: DiskStep = whileWanted((next) => {
     const { value: piece } = pieces.next();
     if (piece === undefined) return next(undefined);
     const at = offset;
@@ -60,7 +60,7 @@ export function saveFormerState(
     syncedBytes = offset;
     disk.writeSynced(TEMPORARY, at, [piece], written);
   });
-  const steps: readonly Step[] = [
+  const steps: readonly DiskStep[] = [
     (next) => disk.create(TEMPORARY, 0, next),
     writeRest,
     (next) => disk.sync(TEMPORARY, next),

@@ -4,7 +4,7 @@
  */
 import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
-import type { Versions } from '../../wire/versions.js';
+import type { VersionRange } from '../../wire/versions.js';
 import { type Failure, failure } from '../common/failure.js';
 import { checkEntryKind } from '../members/check-record.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
@@ -51,7 +51,7 @@ export function containsCommand(data: Uint8Array): boolean {
 }
 
 /** Returns a failure if the cluster's version is newer than this program supports. */
-export function outgrown(clusterVersion: number, { highest }: Versions): Failure | undefined {
+export function outgrown(clusterVersion: number, { highest }: VersionRange): Failure | undefined {
   if (clusterVersion <= highest) return undefined;
   const reason = `the cluster is at version ${clusterVersion}, and this program knows ${highest} at most: start this member with a newer release`;
   return failure('data-folder', 'rejected', reason);

@@ -19,7 +19,7 @@
 import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 
 /** The leader's progress in confirming its heartbeat rounds. */
-export interface Rounds {
+export interface HeartbeatRounds {
   readonly confirmed: number;
   /** Last round that each member has answered. */
   readonly acknowledged: ReadonlyMap<MemberId, number>;
@@ -39,13 +39,13 @@ interface Follower {
 
 export class SpareHeartbeats {
   readonly #followers = new Map<MemberId, Follower>();
-  readonly #rounds: Rounds;
+  readonly #rounds: HeartbeatRounds;
   readonly #send: (message: HeartbeatMessage) => void;
   /** The members whose responses formed the quorum for the last confirmed round. */
   #quorum: MemberId[] = [];
   #confirmed = 0;
 
-  constructor(rounds: Rounds, send: (message: HeartbeatMessage) => void) {
+  constructor(rounds: HeartbeatRounds, send: (message: HeartbeatMessage) => void) {
     this.#rounds = rounds;
     this.#send = send;
   }

@@ -14,7 +14,7 @@ export const closeOptions: (given?: CloseOptions) => CloseOptions = checks.optio
   ),
 });
 
-export class CheckedMember implements BareMember {
+export class ValidatingMember implements BareMember {
   readonly cluster: Cluster;
   readonly door: MemberDoor;
   readonly stopped: Promise<Error | undefined>;

@@ -34,14 +34,14 @@ const USER_LEASES_MAX = 100_000;
 /** Fraction of the quota that the leases of one user may take by default. */
 const USER_LEASES_SHARE = 1 / 8;
 
-export interface Memory {
+export interface MachineMemory {
   /** The machine's memory or the container's memory limit, whichever is smaller. */
   readonly totalBytes: number;
   /** Limit of the JavaScript heap. */
   readonly heapBytes: number;
 }
 
-export function memoryThere(): Memory {
+export function memoryThere(): MachineMemory {
   // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a value above the
   // machine's total memory.
   const constrained = (process as Partial<NodeJS.Process>).constrainedMemory?.() ?? 0;
@@ -53,7 +53,7 @@ export function memoryThere(): Memory {
 }
 
 /** Computes the memory and heap quotas from the `quotaBytes` option. A value of 0 selects the default. */
-export function quotaOptions(quotaBytes: number, { totalBytes, heapBytes }: Memory): QuotaOptions {
+export function quotaOptions(quotaBytes: number, { totalBytes, heapBytes }: MachineMemory): QuotaOptions {
   const ofHeap = (share: number): number => Math.max(HEAP_BYTES_MIN, (heapBytes - HEAP_RESERVE_BYTES) * share);
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };
   if (quotaBytes !== 0) return { quotaBytes, ...heap };

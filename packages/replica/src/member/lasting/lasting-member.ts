@@ -4,7 +4,7 @@
  */
 import { CheckedCluster } from '../arguments/cluster.js';
 import { directDoor } from '../arguments/door.js';
-import { CheckedMember } from '../arguments/member.js';
+import { ValidatingMember } from '../arguments/member.js';
 import { memberSettings, type OpenOptions } from '../arguments/options.js';
 import { faultsTo } from '../door.js';
 import { type BareMember, type Cluster, type MemberMetrics, QuorateError } from '../interface/api.js';
@@ -20,7 +20,7 @@ export async function openLasting(options: OpenOptions): Promise<BareMember> {
   if (peer === undefined || !repair || stopsForRepair) return first;
   const door = new LastingDoor(doorOf(first), { requestTimeoutMs, faulted: faultsTo(onFault) });
   const lasting = new LastingMember(first, door, (signal) => open({ ...options, signal }));
-  return new CheckedMember(lasting, ownerDoor(door));
+  return new ValidatingMember(lasting, ownerDoor(door));
 }
 
 function doorOf({ door }: BareMember): ServedDoor {

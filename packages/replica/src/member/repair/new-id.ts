@@ -7,7 +7,7 @@ import { messageOf } from '@quorate/api/common/errors';
 import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemClock } from '../../adapters/system/system.js';
 import { sleep } from '../../adapters/system/timeouts.js';
-import type { Query, Replacement } from '../../adapters/tcp/handshake.js';
+import type { Query, ReplacementRequest } from '../../adapters/tcp/handshake.js';
 import { askPeer } from '../../adapters/tcp/query.js';
 import type { Transport } from '../../adapters/tcp/sockets.js';
 import { type Failure, failure, type Result, success } from '../../core/common/failure.js';
@@ -47,7 +47,7 @@ export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' |
 export function answerReplacement(
   replica: Pick<Replica, 'state' | 'read' | 'administer'>,
   clusterId: number,
-  { clusterId: asked, id, instance }: Replacement,
+  { clusterId: asked, id, instance }: ReplacementRequest,
   respond: (json: Uint8Array) => void,
 ): void {
   const end = (result: Result<AdminAnswer>): void => respond(encodeJson(result.ok ? result.value : result));

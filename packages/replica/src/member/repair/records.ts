@@ -1,5 +1,5 @@
 /** The two small JSON files that a repair needs, because it cannot rely on the log or the snapshot (docs/internals/disk-format.md). */
-import { hasShape, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonShape, shaped } from '../../core/common/json-shape.js';
 import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '../../seams/index.js';
 import type { Identity } from '../../wal/identity.js';
 import { inOrder } from '../../wal/steps.js';
@@ -9,13 +9,13 @@ export const REPAIR_FILE = 'repair.json';
 export const PEERS_FILE = 'peers.json';
 
 /** The member that a data directory belongs to. */
-export type Owner = Pick<Identity, 'clusterId' | 'memberId' | 'name'>;
+export type DirectoryOwner = Pick<Identity, 'clusterId' | 'memberId' | 'name'>;
 
-export interface PeerRecord extends Owner {
+export interface PeerRecord extends DirectoryOwner {
   readonly peers: readonly PeerAddress[];
 }
 
-export interface PendingRepair extends Owner {
+export interface PendingRepair extends DirectoryOwner {
   /** `differs` keeps the member from starting. A `damaged` member starts if its files have become readable again. */
   readonly cause: 'differs' | 'damaged';
   readonly reason: string;
@@ -33,19 +33,19 @@ export interface RepairRecord {
   readonly pending?: PendingRepair | undefined;
 }
 
-const OWNER: Shape<Owner> = { clusterId: isInteger, memberId: isInteger, name: isText };
-const PEERS: Shape<PeerRecord> = {
+const OWNER: JsonShape<DirectoryOwner> = { clusterId: isInteger, memberId: isInteger, name: isText };
+const PEERS: JsonShape<PeerRecord> = {
   ...OWNER,
   peers: (value) => Array.isArray(value) && value.every((peer) => hasShape(peer, { id: isInteger, address: isText })),
 };
-const PENDING: Shape<PendingRepair> = {
+const PENDING: JsonShape<PendingRepair> = {
   ...OWNER,
   cause: (value) => value === 'differs' || value === 'damaged',
   reason: isText,
   instance: isText,
   newId: [isInteger],
 };
-const REPAIR: Shape<RepairRecord> = {
+const REPAIR: JsonShape<RepairRecord> = {
   repairs: isInteger,
   repairedAtMs: isInteger,
   pending: [(value) => hasShape(value, PENDING)],
@@ -64,7 +64,7 @@ export function writeRepairs(disk: Disk, record: RepairRecord, done: DiskDone): 
 }
 
 /** Wraps a network so that PEERS_FILE follows its peers. A member without peers has no such file. */
-export function recordingPeers(network: Network, disk: Disk, owner: Owner, trace: Tracer): Network {
+export function recordingPeers(network: Network, disk: Disk, owner: DirectoryOwner, trace: Tracer): Network {
   const { clusterId, memberId, name } = owner;
   let wanted: readonly PeerAddress[] = [];
   let recorded = disk.list('').includes(PEERS_FILE) ? undefined : JSON.stringify(wanted);
@@ -95,7 +95,7 @@ export function recordingPeers(network: Network, disk: Disk, owner: Owner, trace
 }
 
 /** Returns undefined if the file is missing or damaged. */
-function read<T>(disk: Disk, file: string, shape: Shape<T>): T | undefined {
+function read<T>(disk: Disk, file: string, shape: JsonShape<T>): T | undefined {
   const bytes = readableBytes(disk, file);
   return bytes && shaped(bytes, shape);
 }

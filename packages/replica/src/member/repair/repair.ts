@@ -30,7 +30,7 @@ import { DAMAGE_ADVICE, isDamage } from '../interface/member-errors.js';
 import { absolute } from '../start/open-directory.js';
 import { ALONE, askForNewId } from './new-id.js';
 import {
-  type Owner,
+  type DirectoryOwner,
   type PendingRepair,
   REPAIR_FILE,
   type RepairRecord,
@@ -67,14 +67,19 @@ export async function withRepair<Booted extends { readonly peers: readonly PeerA
 }
 
 /** Records that the member must be repaired at its next start. */
-export function requestRepair(disk: Disk, owner: Owner, reason: string): Promise<void> {
+export function requestRepair(disk: Disk, owner: DirectoryOwner, reason: string): Promise<void> {
   const record = readRepairs(disk);
   const pending = pendingOf(record, owner, 'differs', reason);
   return done((next) => writeRepairs(disk, { ...record, pending }, next));
 }
 
 /** An earlier request for the same id may have been granted, so its instance id stays. */
-function pendingOf(record: RepairRecord, owner: Owner, cause: PendingRepair['cause'], reason: string): PendingRepair {
+function pendingOf(
+  record: RepairRecord,
+  owner: DirectoryOwner,
+  cause: PendingRepair['cause'],
+  reason: string,
+): PendingRepair {
   const { clusterId, memberId, name } = owner;
   const earlier = record.pending?.memberId === memberId ? record.pending.instance : undefined;
   return { clusterId, memberId, name, cause, reason, instance: earlier ?? randomBytes(16).toString('hex') };

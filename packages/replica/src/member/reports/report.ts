@@ -2,7 +2,15 @@
  * A member's report on itself, for the web page. Times are ages in milliseconds, because the members' clocks may differ. Counters and
  * histograms count from the member's start.
  */
-import { type Check, hasShape, isFlag, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import {
+  hasShape,
+  isFlag,
+  isInteger,
+  isText,
+  type JsonCheck,
+  type JsonShape,
+  shaped,
+} from '../../core/common/json-shape.js';
 import { CHECK_STATUS } from '../../core/members/check-record.js';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
 import type { FileMetrics } from '../interface/files.js';
@@ -103,18 +111,18 @@ export interface MemberReport {
   readonly server?: ServerReport | undefined;
 }
 
-const isNumber: Check = (value) => typeof value === 'number';
-const isObject: Check = (value) => typeof value === 'object' && value !== null;
-const areNumbers: Check = (value) => isObject(value) && Object.values(value as object).every(isNumber);
+const isNumber: JsonCheck = (value) => typeof value === 'number';
+const isObject: JsonCheck = (value) => typeof value === 'object' && value !== null;
+const areNumbers: JsonCheck = (value) => isObject(value) && Object.values(value as object).every(isNumber);
 
-function listOf<Item>(shape: Shape<Item>): Check {
+function listOf<Item>(shape: JsonShape<Item>): JsonCheck {
   return (value) => Array.isArray(value) && value.every((item) => hasShape(item, shape));
 }
 
-const isNumberList: Check = (value) => Array.isArray(value) && value.every(isNumber);
-const HISTOGRAM: Shape<HistogramSnapshot> = { bounds: isNumberList, cumulative: isNumberList, sum: isNumber };
+const isNumberList: JsonCheck = (value) => Array.isArray(value) && value.every(isNumber);
+const HISTOGRAM: JsonShape<HistogramSnapshot> = { bounds: isNumberList, cumulative: isNumberList, sum: isNumber };
 
-const STATUS: Shape<ReportedStatus> = {
+const STATUS: JsonShape<ReportedStatus> = {
   clusterId: isNumber,
   id: isNumber,
   name: isText,
@@ -144,14 +152,14 @@ const STATUS: Shape<ReportedStatus> = {
   backup: [isObject],
 };
 
-const FILES: Shape<ReportedFiles> = {
+const FILES: JsonShape<ReportedFiles> = {
   checkedAtMs: isNumber,
   damaged: isInteger,
   repairs: isInteger,
   repairedAtMs: isNumber,
 };
 
-const REPORT: Shape<MemberReport> = {
+const REPORT: JsonShape<MemberReport> = {
   run: isNumber,
   uptimeMs: isNumber,
   status: STATUS,

@@ -1,5 +1,5 @@
 /** The parts of a report that describe clients' requests. They hold keys and addresses, so showing them needs the permission `monitor`. */
-import { type Check, hasShape, isInteger, isText, type Shape } from '../../core/common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '../../core/common/json-shape.js';
 
 /** The milliseconds of a request's phases. They add up to the request's duration. */
 export interface Phases {
@@ -64,9 +64,9 @@ export interface Load {
   readonly prefixes: readonly LoadRow[];
 }
 
-const isNumber: Check = (value) => typeof value === 'number';
+const isNumber: JsonCheck = (value) => typeof value === 'number';
 
-const SLOW_REQUEST: Shape<SlowRequest> = {
+const SLOW_REQUEST: JsonShape<SlowRequest> = {
   agoMs: isNumber,
   method: isText,
   protocol: isText,
@@ -83,15 +83,15 @@ const SLOW_REQUEST: Shape<SlowRequest> = {
   applyMs: isNumber,
   responseMs: isNumber,
 };
-const AMOUNTS: Shape<LoadAmounts> = { requests: isNumber, bytes: isNumber, milliseconds: isNumber };
+const AMOUNTS: JsonShape<LoadAmounts> = { requests: isNumber, bytes: isNumber, milliseconds: isNumber };
 
-const areRows: Check = (value) =>
+const areRows: JsonCheck = (value) =>
   Array.isArray(value) && value.every((row) => hasShape<LoadRow>(row, { ...AMOUNTS, name: isText }));
 
-export const areSlowRequests: Check = (value) =>
+export const areSlowRequests: JsonCheck = (value) =>
   Array.isArray(value) && value.every((request) => hasShape(request, SLOW_REQUEST));
 
-export const isLoad: Check = (value) =>
+export const isLoad: JsonCheck = (value) =>
   hasShape<Load>(value, { id: isText, total: AMOUNTS, callers: areRows, methods: areRows, prefixes: areRows });
 
-export const isLoadRequest: Check = (value) => hasShape<LoadRequest>(value, { id: isText, depth: [isInteger] });
+export const isLoadRequest: JsonCheck = (value) => hasShape<LoadRequest>(value, { id: isText, depth: [isInteger] });

@@ -10,10 +10,10 @@ import type {
   BackupAnswer,
   BootAnswer,
   Booting,
+  BootQuestion,
   BootStep,
-  Caller,
+  CallingPeer,
   Consulted,
-  Question,
 } from '../../core/boot/boot-steps.js';
 import { CALLER_MS, StartRefused } from '../../core/boot/boot-steps.js';
 import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
@@ -66,7 +66,7 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
     case 'before-bootstrap': {
       // A cluster's first member often knows no other member. If it loses its disk after the cluster has grown, only the dials of the
       // others show that the cluster exists.
-      const findCaller = async (): Promise<Caller | undefined> =>
+      const findCaller = async (): Promise<CallingPeer | undefined> =>
         step.isAlone && options.hasFixedPort && !listener.isUndialled ? await listener.caller(CALLER_MS) : undefined;
       await until(signal, 'rejected', () => beforeBootstrap(findCaller, step.isAlone));
       break;
@@ -91,7 +91,7 @@ async function carryOut(step: BootStep, options: StartOptions, listener: StartLi
   return undefined;
 }
 
-async function refuseIfDialled(findCaller: () => Promise<Caller | undefined>): Promise<void> {
+async function refuseIfDialled(findCaller: () => Promise<CallingPeer | undefined>): Promise<void> {
   if ((await findCaller()) === undefined) return;
   throw new StartRefused(
     'the data directory is empty, but a running cluster dials this peer address, so this member bootstraps no second one. ' +
@@ -100,7 +100,7 @@ async function refuseIfDialled(findCaller: () => Promise<Caller | undefined>): P
 }
 
 async function ask(
-  { others, about, timeoutMs = ASK_TIMEOUT_MS }: Question,
+  { others, about, timeoutMs = ASK_TIMEOUT_MS }: BootQuestion,
   { signal, transport }: Pick<StartOptions, 'signal' | 'transport'>,
 ): Promise<Consulted> {
   const views = new Map<number, PeerView>();
@@ -125,7 +125,7 @@ class StartListener {
   readonly #transport: Transport;
   #listener: QueryListener | undefined;
   #view: Uint8Array = new Uint8Array(0);
-  #called: (caller: Caller) => void = () => {};
+  #called: (caller: CallingPeer) => void = () => {};
   /** Whether the last wait for a caller has found none. */
   isUndialled = false;
 
@@ -141,8 +141,8 @@ class StartListener {
   }
 
   /** Waits for a peer to attempt a handshake, and resolves with that peer. Resolves with undefined if none does within `forMs`. */
-  async caller(forMs: number): Promise<Caller | undefined> {
-    const called = new Promise<Caller>((resolve) => {
+  async caller(forMs: number): Promise<CallingPeer | undefined> {
+    const called = new Promise<CallingPeer>((resolve) => {
       this.#called = resolve;
     });
     await this.#listen();

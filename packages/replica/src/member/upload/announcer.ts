@@ -1,13 +1,13 @@
 /** Reports the backup's problems as trace events: each when it begins and when it ends, and not at every failed attempt. */
 import type { Clock, Tracer } from '../../seams/index.js';
-import type { Progress } from './progress.js';
+import type { UploadProgress } from './progress.js';
 
 export class Announcer {
   readonly #clock: Clock;
   readonly #trace: Tracer;
   readonly #calmMs: number;
   /** The state that was last reported with a problem, unless the problem has ended. */
-  #state: Progress['state'] | undefined;
+  #state: UploadProgress['state'] | undefined;
   #problemMs = 0;
   #warning: string | undefined;
 
@@ -18,7 +18,7 @@ export class Announcer {
     this.#calmMs = calmMs;
   }
 
-  look({ state, problem, warning }: Pick<Progress, 'state' | 'problem' | 'warning'>): void {
+  look({ state, problem, warning }: Pick<UploadProgress, 'state' | 'problem' | 'warning'>): void {
     const nowMs = this.#clock.nowMs();
     if (warning !== undefined && warning !== this.#warning) this.#trace.event('backup-warning', { warning });
     this.#warning = warning;

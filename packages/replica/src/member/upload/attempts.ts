@@ -13,7 +13,7 @@ const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, firstContactMs: Number.
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
 
-interface Member {
+interface AttemptsOwner {
   readonly loop: EventLoop;
   readonly counts: { errors: number };
   readonly limits: UploadLimits;
@@ -30,14 +30,14 @@ export function invariant(holds: boolean, problem: string): asserts holds {
 function nothing(): void {}
 
 export class Attempts {
-  readonly #member: Member;
+  readonly #member: AttemptsOwner;
   /** Functions that end the waits and the requests in progress. */
   readonly #cancels = new Set<(reason: Error) => void>();
   /** The latest error of each request that is being repeated. */
   readonly #problems = new Map<object, string>();
   #ended: Error | undefined;
 
-  constructor(member: Member) {
+  constructor(member: AttemptsOwner) {
     this.#member = member;
   }
 
@@ -170,11 +170,11 @@ export class Tasks {
   /** The error of a task that is pausing before it may start again. */
   fault: string | undefined;
   readonly #attempts: Attempts;
-  readonly #member: Member;
+  readonly #member: AttemptsOwner;
   readonly #halt: (error: Error) => void;
   readonly #running = new Set<Task>();
 
-  constructor(attempts: Attempts, member: Member, halt: (error: Error) => void) {
+  constructor(attempts: Attempts, member: AttemptsOwner, halt: (error: Error) => void) {
     this.#attempts = attempts;
     this.#member = member;
     this.#halt = halt;

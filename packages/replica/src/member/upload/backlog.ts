@@ -27,7 +27,7 @@ interface Clocks {
   readonly calendar: Calendar;
 }
 
-export class Backlog {
+export class UploadBacklog {
   readonly #source: Source;
   readonly #clocks: Clocks;
   readonly #limits: UploadLimits;

@@ -13,19 +13,19 @@ import {
   isSuspect,
   isUnproven,
   isUsable,
+  type LogRun,
   missedWrites,
   notedDamage,
   noteUnproven,
   orFault,
   otherTimelines,
   ownerOf,
-  type Run,
+  type RestoreVerdict,
   readCatalog,
   readTail,
   readTimelines,
   restorable,
   type Timeline,
-  type Verdict,
 } from '@quorate/archive';
 import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
 import type { Chain } from './chain.js';
@@ -118,7 +118,7 @@ export class BucketCheck {
   }
 
   /** Lists the timeline, and asks how far a restore of its latest moment would come. */
-  async #list(): Promise<{ readonly timeline: Timeline; readonly verdict: Verdict }> {
+  async #list(): Promise<{ readonly timeline: Timeline; readonly verdict: RestoreVerdict }> {
     const { archive, attempts, calendar, limits } = this.#context;
     const { id } = this.#chain.timeline;
     // An earlier leader has made a check at most one period before its last upload.
@@ -135,7 +135,7 @@ export class BucketCheck {
   /** Repeats the takeover's question for the files of other writers, because another disk may have been mounted. */
   async #isOfCopy({ id, runs, fulls }: Timeline): Promise<boolean> {
     const { archive, attempts, leadership } = this.#context;
-    const isOthers = ({ writer }: Run | Full): boolean => !leadership.writers.includes(writer);
+    const isOthers = ({ writer }: LogRun | Full): boolean => !leadership.writers.includes(writer);
     const [run] = runs.filter(isOthers).toSorted((one, other) => other.last - one.last);
     return await attempts.repeated(async (signal) => {
       const tail = await readTail(archive, run?.lastFile, fulls.filter(isOthers), signal);
@@ -145,7 +145,11 @@ export class BucketCheck {
     });
   }
 
-  #judgeChain({ fulls, runs, notes }: Timeline, { reading, reach, problem }: Verdict, expectedIndex: number): void {
+  #judgeChain(
+    { fulls, runs, notes }: Timeline,
+    { reading, reach, problem }: RestoreVerdict,
+    expectedIndex: number,
+  ): void {
     const { archive, report } = this.#context;
     const chain = this.#chain;
     const { state } = chain;
@@ -212,8 +216,9 @@ export class BucketCheck {
 }
 
 /** Estimates the stored bytes of the entries after `index`. */
-function bytesAfter(runs: readonly Run[], index: number): number {
-  const share = ({ first, last }: Run): number => Math.max(0, last - Math.max(first - 1, index)) / (last - first + 1);
+function bytesAfter(runs: readonly LogRun[], index: number): number {
+  const share = ({ first, last }: LogRun): number =>
+    Math.max(0, last - Math.max(first - 1, index)) / (last - first + 1);
   return runs.reduce((sum, run) => sum + run.bytes * share(run), 0);
 }
 

@@ -14,7 +14,7 @@ import type { Replica } from '../../core/replica.js';
 import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '../../seams/index.js';
 import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
 import type { Attempts, Tasks } from './attempts.js';
-import type { Backlog } from './backlog.js';
+import type { UploadBacklog } from './backlog.js';
 import type { LastSeen } from './last-seen.js';
 import type { UploadLimits } from './limits.js';
 import type { Report, UploadCounts } from './progress.js';
@@ -31,7 +31,7 @@ export interface UploadSeams {
 }
 
 /** The member's start. */
-export interface Start {
+export interface MemberStart {
   /** The applied index, which is where a copy of the data directory has most likely left the timeline. */
   readonly index: number;
   readonly timeline: string | undefined;
@@ -48,11 +48,11 @@ export interface MemberContext extends UploadSeams {
   /** Names the bucket and the prefix. */
   readonly destination: string;
   readonly limits: UploadLimits;
-  readonly backlog: Backlog;
+  readonly backlog: UploadBacklog;
   /** The other members' settings of `keepMs`, as far as they have sent them. */
   readonly keeps: Map<MemberId, number | undefined>;
   readonly counts: UploadCounts;
-  readonly start: Start;
+  readonly start: MemberStart;
   /** Proposes an entry. The proposal is dropped unless the member leads. */
   propose(data: Uint8Array): void;
   /** Reports that the uploader's state may have changed. */

@@ -12,12 +12,12 @@ import type { DirectoryIds } from '../../wal/format/snapshot-header.js';
 import { encodeReportFrame } from '../../wire/reports.js';
 import type { BackupStatus } from '../interface/backup.js';
 import { Announcer } from './announcer.js';
-import { Backlog } from './backlog.js';
+import { UploadBacklog } from './backlog.js';
 import type { MemberContext, UploadSeams } from './context.js';
 import { destinationWarning } from './destination.js';
 import { savedUpload } from './last-seen.js';
 import { UPLOAD_LIMITS, type UploadLimits } from './limits.js';
-import { decodeProgress, type Progress, type ProgressMessage } from './progress.js';
+import { decodeProgress, type ProgressMessage, type UploadProgress } from './progress.js';
 import { Uploader } from './uploader.js';
 
 const BUSY_LOOKS = 4;
@@ -32,7 +32,7 @@ const UNRESTORED_MS = 3_600_000;
 const OUT_OF_TIME = 'the time for stopping is over';
 const NO_MAJORITY = 'only a leader with a majority can go on with the backup';
 
-const NOTHING: Progress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
+const NOTHING: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 
 export interface ContinuousBackupOptions extends DirectoryIds {
   readonly url: string;
@@ -56,7 +56,7 @@ export class ContinuousBackup {
   /** The term in which this member leads. A member that is stopping, or has no successor, keeps its last one. */
   #term: number | undefined;
   /** The latest progress of a leader with this member's destination. */
-  #known: Progress | undefined;
+  #known: UploadProgress | undefined;
   /** The latest message of the present leader. */
   #heard: ProgressMessage | undefined;
   /** Reading of the clock at that message, or when the leader became known. */
@@ -81,7 +81,7 @@ export class ContinuousBackup {
       limits,
       destination: options.destination,
       ids: { clusterId: options.clusterId, memberId: options.memberId },
-      backlog: new Backlog(replica, seams, limits),
+      backlog: new UploadBacklog(replica, seams, limits),
       keeps: new Map(),
       counts: { uploads: 0, uploadedBytes: 0, errors: 0, gaps: 0 },
       start: { index: replica.state.appliedIndex, timeline: replica.state.directory.timeline?.id },
@@ -239,7 +239,7 @@ export class ContinuousBackup {
   }
 
   /** Notes the progress from time to time, and before `finished` is called. */
-  #note({ timeline, uploadedIndex, writer }: Progress, finished: (() => void) | undefined): void {
+  #note({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
     const { lastSeen, clock, limits } = this.#context;
     if (lastSeen === undefined) return finished?.();
     if (finished === undefined && (uploadedIndex === 0 || clock.nowMs() - this.#notedMs < limits.progressMs)) return;
@@ -247,7 +247,7 @@ export class ContinuousBackup {
     void lastSeen.write(uploadedIndex === 0 ? {} : { timeline, uploadedIndex, writer }).then(finished);
   }
 
-  #pauseMs({ state }: Progress): number {
+  #pauseMs({ state }: UploadProgress): number {
     const { replica, limits } = this.#context;
     const periodMs = Math.min(limits.lookMs, limits.intervalMs);
     const isStarting = this.#uploader !== undefined && this.#timeline === undefined && state === 'starting';
@@ -299,12 +299,12 @@ export class ContinuousBackup {
 
   // ---- progress --------------------------------------------------------------------------------------------------
 
-  get #progress(): Progress {
+  get #progress(): UploadProgress {
     return this.#uploader?.progress ?? { ...(this.#known ?? NOTHING), ...this.#ownFinding };
   }
 
   /** A reason that only this member can see why its backup is not made as it expects. */
-  get #ownFinding(): Pick<Progress, 'state' | 'problem' | 'warning'> | undefined {
+  get #ownFinding(): Pick<UploadProgress, 'state' | 'problem' | 'warning'> | undefined {
     const { replica, clock, limits, archive } = this.#context;
     const { state, raft } = replica;
     const isSilent = clock.nowMs() - this.#heardMs > SILENT_PERIODS_MAX * limits.progressMs;
@@ -336,7 +336,7 @@ export class ContinuousBackup {
     return { state: heard.state, warning };
   }
 
-  #send(progress: Progress): void {
+  #send(progress: UploadProgress): void {
     const { replica, clock, limits } = this.#context;
     if (replica.raft.role !== 'leader') return;
     const text = JSON.stringify(progress);
@@ -346,7 +346,7 @@ export class ContinuousBackup {
     for (const { id } of replica.peers) this.#sendTo(id, progress);
   }
 
-  #sendTo(id: MemberId, progress: Progress & Pick<ProgressMessage, 'noted'>): void {
+  #sendTo(id: MemberId, progress: UploadProgress & Pick<ProgressMessage, 'noted'>): void {
     const { network, limits, archive } = this.#context;
     const own = { destination: this.#options.destination, keyId: archive.keyId, keepMs: Math.ceil(limits.keepMs) };
     network.send(

@@ -6,7 +6,7 @@
  * and compares hashes, so a full must be the exact state.
  */
 import { createHash } from 'node:crypto';
-import type { FullRecord, FullRef, Leadership, Moment, PartRecord, TimelineRecord } from '@quorate/archive';
+import type { FullRecord, FullRef, LeadershipRecord, Moment, PartRecord, TimelineRecord } from '@quorate/archive';
 import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
 import type { FrozenState } from '../../core/state/state-machine.js';
 import { SnapshotFramer } from '../../wal/format/snapshot-stream.js';
@@ -23,7 +23,7 @@ const SLICE_PAUSE_MS = 3;
 export async function uploadFull(
   context: LeaderContext,
   timeline: TimelineRecord,
-  { writer, leadership }: { readonly writer: string; readonly leadership: Leadership },
+  { writer, leadership }: { readonly writer: string; readonly leadership: LeadershipRecord },
   moment: Moment,
 ): Promise<FullRecord> {
   const { replica, archive } = context;

@@ -6,7 +6,7 @@ import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import type { Upload } from '@quorate/archive';
-import { isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import { isInteger, isText, type JsonShape, shaped } from '../../core/common/json-shape.js';
 
 const FILE = 'backup-place';
 
@@ -24,7 +24,7 @@ export function savedUpload({ timeline, uploadedIndex: index, writer }: Seen = {
 
 type Noted = Seen & { readonly url: string };
 
-const NOTED: Shape<Noted> = {
+const NOTED: JsonShape<Noted> = {
   url: isText,
   generation: [isInteger],
   timeline: [isText],

@@ -11,7 +11,7 @@ const SLICE_BYTES = 1024 * 1024;
 const REPEATED_MAX = 10_000;
 
 /** The end of the log in the bucket. */
-export interface LogEnd extends Pick<Moment, 'index' | 'timeMs'> {
+export interface UploadedEnd extends Pick<Moment, 'index' | 'timeMs'> {
   /** The file that ends there. Undefined if a full does. */
   readonly file?: LogLink | undefined;
 }
@@ -19,21 +19,21 @@ export interface LogEnd extends Pick<Moment, 'index' | 'timeMs'> {
 export class LogUpload {
   readonly #context: LeaderContext;
   readonly #timeline: string;
-  #end: LogEnd;
+  #end: UploadedEnd;
   #begunMs = Number.NEGATIVE_INFINITY;
   /** The log's `appendedBytes` when a file last took all entries. */
   #takenBytes: number;
   /** Bytes of entries uploaded so far. */
   bytes = 0;
 
-  constructor(context: LeaderContext, timeline: string, end: LogEnd) {
+  constructor(context: LeaderContext, timeline: string, end: UploadedEnd) {
     this.#context = context;
     this.#timeline = timeline;
     this.#end = end;
     this.#takenBytes = context.replica.window.appendedBytes;
   }
 
-  get end(): LogEnd {
+  get end(): UploadedEnd {
     return this.#end;
   }
 

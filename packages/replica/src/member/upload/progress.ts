@@ -1,6 +1,6 @@
 /** The message with which the leader tells the other members how far the backup has come. It travels outside the log, as JSON. */
 import type { Upload } from '@quorate/archive';
-import { type Check, hasShape, isInteger, isText, type Shape, shaped } from '../../core/common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '../../core/common/json-shape.js';
 import type { BackupStatus } from '../interface/backup.js';
 
 /** Counts since the member's start. */
@@ -12,7 +12,7 @@ export interface UploadCounts {
 }
 
 /** The state of the backup, as the member that uploads knows it. */
-export interface Progress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
+export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
   /** The entries up to this index are no longer needed for an upload. */
   readonly logIndex: number;
   /** No write up to this index waits for its upload. */
@@ -44,7 +44,7 @@ export class Report {
   dates: Partial<Record<DateName, number | undefined>>;
   readonly #warnings = new Map<Subject, string>();
 
-  constructor(known: Progress | undefined) {
+  constructor(known: UploadProgress | undefined) {
     const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0, writer } = known ?? {};
     this.uploadedIndex = uploadedIndex;
     this.writer = writer;
@@ -62,7 +62,7 @@ export class Report {
   }
 }
 
-export interface ProgressMessage extends Progress {
+export interface ProgressMessage extends UploadProgress {
   /** Names the bucket and the prefix. */
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
@@ -74,10 +74,10 @@ export interface ProgressMessage extends Progress {
 }
 
 const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
-const isState: Check = (value) => STATES.includes(value);
-const isUpload: Check = (value) => hasShape<Upload>(value, { timeline: isText, index: isInteger, writer: isText });
+const isState: JsonCheck = (value) => STATES.includes(value);
+const isUpload: JsonCheck = (value) => hasShape<Upload>(value, { timeline: isText, index: isInteger, writer: isText });
 
-const MESSAGE: Shape<ProgressMessage> = {
+const MESSAGE: JsonShape<ProgressMessage> = {
   destination: isText,
   keyId: [isText],
   keepMs: [isInteger],

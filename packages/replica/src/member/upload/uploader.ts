@@ -16,7 +16,7 @@ import { Chain } from './chain.js';
 import type { LeaderContext, MemberContext, OwnLeadership } from './context.js';
 import { Destination } from './destination.js';
 import { LogNotes } from './log-notes.js';
-import { type Progress, Report } from './progress.js';
+import { Report, type UploadProgress } from './progress.js';
 import { Retention } from './retention.js';
 import { SuspectFulls } from './suspect-fulls.js';
 import { type Accepted, resume, takeOver } from './takeover.js';
@@ -75,7 +75,7 @@ export class Uploader {
   #state: State = { kind: 'taking-over' };
 
   /** `known` is the progress that the member has last heard of. */
-  constructor(member: MemberContext, known: Progress | undefined) {
+  constructor(member: MemberContext, known: UploadProgress | undefined) {
     const { appliedIndex: firstIndex, appliedTerm: term } = member.replica.state;
     this.#member = member;
     this.#leadership = { term, firstIndex, writers: [member.archive.newId()], isHurried: false, last: undefined };
@@ -256,7 +256,7 @@ export class Uploader {
     return this.#uploading?.chain.state.kind === 'restorable' ? this.#report.uploadedIndex : 0;
   }
 
-  get progress(): Progress {
+  get progress(): UploadProgress {
     const { replica, attempts, tasks, backlog } = this.#context;
     const { appliedIndex, directory } = replica.state;
     const { uploadedIndex, writer, warning, dates } = this.#report;

@@ -4,12 +4,12 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { afterEach, describe, test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { HandshakeReader } from '../../../src/adapters/tcp/handshake.js';
-import { commonVersion, VERSIONS, type Versions } from '../../../src/wire/versions.js';
+import { commonVersion, VERSIONS, type VersionRange } from '../../../src/wire/versions.js';
 import { platform } from '../../wire/platform.js';
 import { helloBytes, knock, TestMember } from './support.js';
 
 /** The protocol versions that the next release would support. */
-const later: Versions = { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 };
+const later: VersionRange = { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 };
 
 const closing: (() => void)[] = [];
 

@@ -15,7 +15,7 @@ import {
   createServer as createSecureServer,
   type TlsOptions as ServerOptions,
 } from 'node:tls';
-import { type Issued, TestCa, waitUntil } from '@quorate/testkit';
+import { type IssuedFiles, TestCa, waitUntil } from '@quorate/testkit';
 import { TlsTransport } from '../../../src/adapters/tls/peer-sockets.js';
 import { mayComeFrom } from '../../../src/adapters/tls/rules.js';
 import { type KeyPair, makeCertificate, TlsAcceptor, TlsCredentials, type TlsOptions } from '../../../src/tls.js';
@@ -142,7 +142,7 @@ test('a revoked member does not pass as a user', async (t) => {
 });
 
 /** Issues a certificate with OpenSSL, for what makeCertificate() cannot do. */
-function openssl(ca: TestCa, name: string, words: readonly string[], extensions: readonly string[] = []): Issued {
+function openssl(ca: TestCa, name: string, words: readonly string[], extensions: readonly string[] = []): IssuedFiles {
   const [certFile, keyFile] = [path.join(ca.dir, `${name}.crt`), path.join(ca.dir, `${name}.key`)];
   const signer = ['-CA', ca.caFile, '-CAkey', ca.write('ca.key', ca.pair.key)];
   const added = extensions.flatMap((extension) => ['-addext', extension]);
@@ -151,7 +151,7 @@ function openssl(ca: TestCa, name: string, words: readonly string[], extensions:
   return { certFile, keyFile, cert: readFileSync(certFile, 'utf8'), key: readFileSync(keyFile, 'utf8') };
 }
 
-function numbered(ca: TestCa, name: string): Issued {
+function numbered(ca: TestCa, name: string): IssuedFiles {
   return openssl(ca, name, ['-newkey', 'ed25519', '-subj', `/CN=${name}`, '-set_serial', '0x1000']);
 }
 

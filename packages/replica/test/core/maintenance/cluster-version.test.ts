@@ -9,18 +9,18 @@ import { SNAPSHOT_FORMAT } from '@quorate/store/snapshot/snapshot';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { encodeRaise, outgrown, raisedTo } from '../../../src/core/state/command-version.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
-import { VERSIONS, type Versions } from '../../../src/wire/versions.js';
+import { VERSIONS, type VersionRange } from '../../../src/wire/versions.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
-const OLD: Versions = { lowest: 1, highest: 1 };
+const OLD: VersionRange = { lowest: 1, highest: 1 };
 const { highest } = VERSIONS;
-const NEXT: Versions = { lowest: highest, highest: highest + 1 };
+const NEXT: VersionRange = { lowest: highest, highest: highest + 1 };
 
 function versionsOf(cluster: VirtualCluster): readonly (number | undefined)[] {
   return cluster.members.map(({ replica }) => replica?.state.store.clusterVersion);
 }
 
-function restart(member: VirtualMember, versions: Versions, clusterVersionMax?: number): void {
+function restart(member: VirtualMember, versions: VersionRange, clusterVersionMax?: number): void {
   member.kill();
   member.settings = { versions, clusterVersionMax };
   member.start();

@@ -8,7 +8,7 @@ import { Cost, costOf, decodeCommand, encodeCommand, putOf, Store } from '@quora
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
 import { type QuotaOptions } from '../../../src/core/common/options.js';
 import { Quota, type QuotaVerdict } from '../../../src/core/maintenance/quota.js';
-import { historyBytesWithin, type Memory, quotaOptions } from '../../../src/member/arguments/memory-quota.js';
+import { historyBytesWithin, type MachineMemory, quotaOptions } from '../../../src/member/arguments/memory-quota.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const KiB = 1024;
@@ -141,7 +141,7 @@ describe('the default quota', () => {
   });
 
   it('does not change a configured quota, and leaves room on the heap', () => {
-    const memory: Memory = { totalBytes: GiB, heapBytes: 464 * MiB };
+    const memory: MachineMemory = { totalBytes: GiB, heapBytes: 464 * MiB };
     assert.deepEqual(quotaOptions(5 * GiB, memory), {
       quotaBytes: 5 * GiB,
       heapQuotaBytes: 180 * MiB,

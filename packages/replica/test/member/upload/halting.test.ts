@@ -1,14 +1,14 @@
 /** Tests that a bug in the uploader stops the backup, and nothing else. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { Backlog } from '../../../src/member/upload/backlog.js';
+import { UploadBacklog } from '../../../src/member/upload/backlog.js';
 import { Chain } from '../../../src/member/upload/chain.js';
 import { Retention } from '../../../src/member/upload/retention.js';
 import { BackedUpCluster } from './support.js';
 
 /** Planted bugs, by a part of the problem that they must cause. */
 const BUGS: Record<string, (t: TestContext) => unknown> = {
-  '[U1]': (t) => t.mock.method(Backlog.prototype, 'marksWithin', () => [{ index: 1, revision: 1, timeMs: 1 }]),
+  '[U1]': (t) => t.mock.method(UploadBacklog.prototype, 'marksWithin', () => [{ index: 1, revision: 1, timeMs: 1 }]),
   '[U5]': (t) => t.mock.method(Retention.prototype, 'planFor', () => ({ fulls: [], logsThrough: 1e9 })),
   'thrown in a timer': (t) => t.mock.method(Chain.prototype, 'poll', () => assert.fail('thrown in a timer')),
 };

@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { setImmediate } from 'node:timers/promises';
 import {
   Archive,
+  type ArchiveReadOptions,
   type BackupKey,
   MemoryBucket,
   parseLogName,
   Reading,
-  type ReadOptions,
   readCatalog,
   type Target,
 } from '@quorate/archive';
@@ -149,7 +149,7 @@ export class BackedUpCluster {
   }
 
   /** Asserts that the bucket restores the keys and the history of the leader. */
-  async assertRestores(options: ReadOptions = {}): Promise<void> {
+  async assertRestores(options: ArchiveReadOptions = {}): Promise<void> {
     const { store } = await restored(this.archive, { kind: 'latest' }, options);
     assert.equal(store.revision, this.leader.store.revision);
     assert.deepEqual(store.hash(0), this.leader.store.hash(0));
@@ -177,7 +177,11 @@ export class BackedUpCluster {
   }
 }
 
-export async function restored(archive: Archive, target: Target, options: ReadOptions = {}): Promise<StateMachine> {
+export async function restored(
+  archive: Archive,
+  target: Target,
+  options: ArchiveReadOptions = {},
+): Promise<StateMachine> {
   const reading = await Reading.open(archive, await readCatalog(archive), target, options);
   const loader = StateMachine.loader(nodePlatform);
   const unframer = new SnapshotUnframer(nodePlatform, 'the full', (block) => loader.push(block));

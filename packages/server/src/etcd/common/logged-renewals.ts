@@ -5,19 +5,19 @@ import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/sto
  * A timestamp from two clocks, because neither is reliable alone. The monotonic clock may stop while the machine sleeps, and the wall
  * clock may jump.
  */
-export interface Moment {
+export interface ClockReadings {
   readonly monotonicMs: number;
   readonly wallMs: number;
 }
 
-function isWithin(slackMs: number, from: Moment, to: Moment): boolean {
+function isWithin(slackMs: number, from: ClockReadings, to: ClockReadings): boolean {
   const wallMs = to.wallMs - from.wallMs;
   return to.monotonicMs - from.monotonicMs < slackMs && wallMs >= 0 && wallMs < slackMs;
 }
 
 /** A renewal that went through the Raft log. */
 interface Logged {
-  readonly askedAt: Moment;
+  readonly askedAt: ClockReadings;
   readonly ttlSeconds: number;
 }
 
@@ -31,15 +31,15 @@ export class LoggedRenewals {
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
-  #latestSince: Moment | undefined;
+  #latestSince: ClockReadings | undefined;
 
   /** Returns the lease's TTL, unless the slack of its last logged renewal is used up. */
-  ttlWithinSlack(lease: LeaseId, at: Moment): number | undefined {
+  ttlWithinSlack(lease: LeaseId, at: ClockReadings): number | undefined {
     const logged = this.#latest.get(lease) ?? this.#former.get(lease);
     return logged && isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, at) ? logged.ttlSeconds : undefined;
   }
 
-  add(lease: LeaseId, askedAt: Moment, ttlSeconds: number): void {
+  add(lease: LeaseId, askedAt: ClockReadings, ttlSeconds: number): void {
     if (this.#latestSince === undefined || !isWithin(RENEWAL_SLACK_MS_MAX, this.#latestSince, askedAt)) {
       this.#former = this.#latest;
       this.#latest = new Map();

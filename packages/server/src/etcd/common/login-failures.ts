@@ -1,7 +1,7 @@
 /** Maps login failures to gRPC errors. */
 import { GRPC_CODES } from '@quorate/proto';
 import { PasswordsBusyError } from '@quorate/replica/machine';
-import type { Refused } from '../../auth/password-checks.js';
+import type { RefusedLogin } from '../../auth/password-checks.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';
 
@@ -14,7 +14,7 @@ export const TOO_MANY: RpcFailure = {
   refusal: 'RateLimited',
 };
 
-export function loginFailure(verdict: Refused): RpcFailure {
+export function loginFailure(verdict: RefusedLogin): RpcFailure {
   if (verdict.outcome === 'disabled') return etcdFailure('AuthNotEnabled');
   if (verdict.outcome !== 'wait') return etcdFailure('AuthFailed');
   const seconds = Math.ceil(verdict.waitMs / 1000);

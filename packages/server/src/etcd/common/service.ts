@@ -137,22 +137,26 @@ export interface Duplex<Request, Response> {
   end(failure?: RpcFailure): void;
 }
 
-export type UnaryHandler<Request, Response> = (request: Request, call: CallContext, reply: Reply<Response>) => void;
-export type StreamHandler<Request, Response> = (stream: Duplex<Request, Response>, call: CallContext) => void;
+export type UnaryMethodHandler<Request, Response> = (
+  request: Request,
+  call: CallContext,
+  reply: Reply<Response>,
+) => void;
+export type StreamMethodHandler<Request, Response> = (stream: Duplex<Request, Response>, call: CallContext) => void;
 
 /** A method with its implementation. */
 export type Served =
   | {
       readonly kind: 'unary';
       readonly method: Method<unknown, unknown>;
-      readonly handler: UnaryHandler<unknown, unknown>;
+      readonly handler: UnaryMethodHandler<unknown, unknown>;
       /** Optional fast path. Transports that receive protobuf bytes try it before `handler`. */
       readonly direct?: DirectHandler | undefined;
     }
   | {
       readonly kind: 'stream';
       readonly method: Method<unknown, unknown>;
-      readonly handler: StreamHandler<unknown, unknown>;
+      readonly handler: StreamMethodHandler<unknown, unknown>;
     };
 
 /** A value of at least this many bytes is sent directly from the store's memory instead of being copied. */
@@ -161,24 +165,24 @@ export const REFERENCED_BYTES_MIN = 4096;
 /** Connects a method with its implementation. */
 export function unary<Request, Response>(
   method: Method<Request, Response, 'unary'>,
-  handler: UnaryHandler<Request, Response>,
+  handler: UnaryMethodHandler<Request, Response>,
   direct?: DirectHandler,
 ): Served {
   return {
     kind: 'unary',
     method: method as unknown as Method<unknown, unknown>,
-    handler: handler as UnaryHandler<unknown, unknown>,
+    handler: handler as UnaryMethodHandler<unknown, unknown>,
     direct,
   };
 }
 
 export function stream<Request, Response>(
   method: Method<Request, Response, 'server-stream' | 'duplex'>,
-  handler: StreamHandler<Request, Response>,
+  handler: StreamMethodHandler<Request, Response>,
 ): Served {
   return {
     kind: 'stream',
     method: method as unknown as Method<unknown, unknown>,
-    handler: handler as unknown as StreamHandler<unknown, unknown>,
+    handler: handler as unknown as StreamMethodHandler<unknown, unknown>,
   };
 }

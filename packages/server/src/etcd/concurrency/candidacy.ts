@@ -21,13 +21,13 @@ import type { CallContext, Reply, RpcFailure } from '../common/service.js';
 import { keyBytes } from '../common/translate.js';
 import {
   Candidates,
+  type CandidateWait,
   candidateKey,
   createdAt,
   type Done,
   deletionOf,
   oldestOf,
   succeeded,
-  type Wait,
   writtenAt,
 } from './candidates.js';
 
@@ -51,7 +51,7 @@ export interface CandidacyOptions {
 }
 
 /** The key with which a call waits in the queue of candidates. */
-export interface Ticket {
+export interface CandidateKey {
   readonly key: Key;
   readonly lease: LeaseId;
   readonly createRevision: number;
@@ -65,11 +65,11 @@ export class Candidacy {
   readonly #owner: EtcdOwner;
   readonly #candidates: Candidates;
   readonly #options: CandidacyOptions;
-  readonly #done: Done<Ticket>;
-  #wait: Wait | undefined;
+  readonly #done: Done<CandidateKey>;
+  #wait: CandidateWait | undefined;
   #isOver = false;
 
-  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>) {
+  private constructor(owner: EtcdOwner, options: CandidacyOptions, done: Done<CandidateKey>) {
     this.#owner = owner;
     this.#candidates = new Candidates(owner);
     this.#options = options;
@@ -77,7 +77,7 @@ export class Candidacy {
   }
 
   /** Joins the queue. Calls `done` when the key reaches the front or the attempt fails, and never calls it twice. */
-  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<Ticket>): void {
+  static begin(owner: EtcdOwner, options: CandidacyOptions, done: Done<CandidateKey>): void {
     const { call, name, value } = options;
     const message = call.claim?.add(NAME_COPIES * name.length + VALUE_COPIES * value.length);
     if (message !== undefined)
@@ -106,7 +106,7 @@ export class Candidacy {
     const found = responses.map((one) => (one.kind === 'range' ? one.keyValues[0] : undefined));
     const createRevision = isNew ? revision : (found[0]?.createRevision ?? revision);
     const isOldest = found.at(-1)?.createRevision === createRevision;
-    const ticket: Ticket = { key, lease, createRevision, revision, hasWaited: !isOldest };
+    const ticket: CandidateKey = { key, lease, createRevision, revision, hasWaited: !isOldest };
     const { call, name, reply } = this.#options;
     reply.queued?.({ key: keyBytes(key), lease }, !isOldest);
     if (call.isCancelled) {
@@ -131,7 +131,7 @@ export class Candidacy {
   }
 
   /** Verifies that this call's key still exists, because the session may have expired during the wait. */
-  #confirm(ticket: Ticket): void {
+  #confirm(ticket: CandidateKey): void {
     this.#candidates.first(rangeOf(ticket.key, undefined), (outcome) => {
       if (this.#isOver) return;
       if (!outcome.ok) this.#giveUp(ticket, outcome.failure);
@@ -147,7 +147,7 @@ export class Candidacy {
    * A cancelled call deletes the key if that call was the key's last writer. Without the new write, cancelling the other call would release
    * the lock.
    */
-  #claim(ticket: Ticket): void {
+  #claim(ticket: CandidateKey): void {
     const { key, lease, createRevision } = ticket;
     const put = putOf(key, new Uint8Array(0), { lease, ignoreValue: true });
     this.#candidates.decide(createdAt(key, createRevision), [put], [], (decision) => {
@@ -158,7 +158,7 @@ export class Candidacy {
     });
   }
 
-  #win(ticket: Ticket): void {
+  #win(ticket: CandidateKey): void {
     if (this.#isOver) return;
     // A member that gives way refuses new lease renewals, which drives the holder out, and the second cluster grants the same lock too.
     if (ticket.hasWaited && this.#owner.isYielding?.() === true) {
@@ -179,7 +179,7 @@ export class Candidacy {
    * Deletes this call's key from the queue, and fails the call with `failure` after the first attempt to delete. If that attempt fails, the
    * deletion is retried in the background.
    */
-  #giveUp(ticket: Ticket, failure: RpcFailure): void {
+  #giveUp(ticket: CandidateKey, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;
     // The retries outlast the answer, which would end the call's charge.
@@ -191,7 +191,7 @@ export class Candidacy {
   }
 
   /** Deletes the key, with retries. If all attempts fail, the key remains until its lease ends. */
-  #release(ticket: Ticket, attempt: number, tried: (attempt: number, isLast: boolean) => void): void {
+  #release(ticket: CandidateKey, attempt: number, tried: (attempt: number, isLast: boolean) => void): void {
     const { key, revision } = ticket;
     this.#candidates.decide(writtenAt(key, revision), [deletionOf(key)], [], (decision) => {
       const isLast =

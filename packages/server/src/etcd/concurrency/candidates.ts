@@ -30,13 +30,13 @@ import { ttlSecondsMin } from '../lease/lease.js';
 /** Time to live of the lease that the server creates when a Lock or Campaign call names no lease. The server never renews that lease. */
 const SESSION_TTL_SECONDS = 60;
 
-export type Outcome<Value> =
+export type CandidateResult<Value> =
   | { readonly ok: true; readonly value: Value }
   | { readonly ok: false; readonly failure: RpcFailure };
 
-export type Done<Value> = (outcome: Outcome<Value>) => void;
+export type Done<Value> = (outcome: CandidateResult<Value>) => void;
 
-export function succeeded<Value>(value: Value): Outcome<Value> {
+export function succeeded<Value>(value: Value): CandidateResult<Value> {
   return { ok: true, value };
 }
 
@@ -125,8 +125,8 @@ export class Candidates {
   }
 
   /** Waits until all candidates that joined before `revision` have left the queue for `name`. */
-  waitFor(name: Key, revision: number, done: Done<undefined>): Wait {
-    return new Wait(this.#owner, this, { name, revision, done });
+  waitFor(name: Key, revision: number, done: Done<undefined>): CandidateWait {
+    return new CandidateWait(this.#owner, this, { name, revision, done });
   }
 }
 
@@ -137,7 +137,7 @@ interface WaitOptions {
 }
 
 /** Waits until a candidate is first in its lock or election queue. */
-export class Wait {
+export class CandidateWait {
   readonly #owner: EtcdOwner;
   readonly #candidates: Candidates;
   readonly #options: WaitOptions;
@@ -203,7 +203,7 @@ export class Wait {
     this.#watcher = watcher;
   }
 
-  #end(outcome: Outcome<undefined>): void {
+  #end(outcome: CandidateResult<undefined>): void {
     if (this.#isOver) return;
     this.cancel();
     this.#options.done(outcome);

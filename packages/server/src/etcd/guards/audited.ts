@@ -7,7 +7,7 @@ import {
   type WatchResponse,
 } from '@quorate/proto';
 import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
-import { aboutOf, brieflyAbout, type Fields, fieldsOf, startOf, TEXT_MAX } from '../../auth/audit-about.js';
+import { type AuditFields, aboutOf, brieflyAbout, fieldsOf, startOf, TEXT_MAX } from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
 import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
@@ -156,7 +156,7 @@ function auditedUnary(
           if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
           if (line.mayRun(admitted)) return true;
           // A write that waits keeps only a brief description on the heap. It comes here again when it runs.
-          [fields, isWhole] = [brieflyAbout(fields) as Fields | undefined, false];
+          [fields, isWhole] = [brieflyAbout(fields) as AuditFields | undefined, false];
           return false;
         },
         queued: (candidate, mustWait) => {
@@ -195,7 +195,7 @@ function responseOf(list: Parameters<Reply<unknown>['list']>[0]): unknown {
 }
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
-function detailsOf(name: string, fields: Fields | undefined, response: unknown): Details {
+function detailsOf(name: string, fields: AuditFields | undefined, response: unknown): Details {
   const withChosen = (chosen: unknown): Details => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
   switch (name) {
     case 'Put':

@@ -5,7 +5,7 @@ import type { RangeOperation } from '@quorate/store';
 import type { Budget } from '../../budget/budget.js';
 import { SMALL_BYTES } from '../../budget/unread.js';
 import type { EtcdOwner } from '../common/owner.js';
-import type { Served, UnaryHandler } from '../common/service.js';
+import type { Served, UnaryMethodHandler } from '../common/service.js';
 import { loneRangeOperation, Refused, rangeOperation } from '../common/translate.js';
 
 const { Range, Txn } = SERVICES['etcdserverpb.KV'];
@@ -24,7 +24,7 @@ export function budgeted(
     const { path } = one.method;
     if (one.kind !== 'unary' || (path !== Range.path && path !== Txn.path)) return one;
     const { direct } = one;
-    const handler: UnaryHandler<unknown, unknown> = (request, call, reply) => {
+    const handler: UnaryMethodHandler<unknown, unknown> = (request, call, reply) => {
       const { claim } = call;
       const reads = claim && readsOf(path, request);
       if (claim !== undefined && reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);

@@ -3,7 +3,7 @@
  * messages back until the caller is admitted, and then judges the caller again at each message in either direction.
  */
 import type { Codec } from '@quorate/proto';
-import type { CallContext, Duplex, RpcFailure, SliceSender, StreamHandler } from '../common/service.js';
+import type { CallContext, Duplex, RpcFailure, SliceSender, StreamMethodHandler } from '../common/service.js';
 
 /** The checks of one stream. Each returns the error that ends the stream, if any. */
 export interface StreamJudge {
@@ -52,7 +52,7 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   }
 
   /** Hands the stream to its handler. Without `judge`, the handler makes its own checks. */
-  begin(handler: StreamHandler<unknown, unknown>, judge: StreamJudge | undefined): void {
+  begin(handler: StreamMethodHandler<unknown, unknown>, judge: StreamJudge | undefined): void {
     const early = this.#early ?? [];
     this.#early = undefined;
     this.#judge = judge;

@@ -39,7 +39,7 @@ import {
   type Reply,
   type Served,
   stream,
-  type UnaryHandler,
+  type UnaryMethodHandler,
   unary,
 } from '../common/service.js';
 import { SortedLists, type SortReservation } from '../common/sorted-lists.js';
@@ -59,7 +59,7 @@ import {
 import { executeWrite, ticketFailure } from '../common/writes.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
-import { omittingPut, PlainPut, plainPutCommand } from './plain-put.js';
+import { omittingPut, PendingPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
 import { scannedKeys } from './txn-work.js';
 
@@ -204,7 +204,7 @@ export class KvService {
         : encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
     if (command === undefined || ticketFailure(this.#owner, call.ticket) !== undefined) return false;
     call.subject = command;
-    this.#owner.door.put(command, new PlainPut(call, this.#owner, omitting?.key));
+    this.#owner.door.put(command, new PendingPut(call, this.#owner, omitting?.key));
     return true;
   }
 
@@ -364,7 +364,9 @@ function checkStreamable(operation: RangeOperation): void {
 }
 
 /** Wraps a handler to catch `Refused` errors and send them to the client. */
-function refusing<Request, Message>(handler: UnaryHandler<Request, Message>): UnaryHandler<Request, Message> {
+function refusing<Request, Message>(
+  handler: UnaryMethodHandler<Request, Message>,
+): UnaryMethodHandler<Request, Message> {
   return (request, call, reply) => {
     try {
       handler(request, call, reply);

@@ -107,7 +107,7 @@ function bareCommand(request: Uint8Array, keyEnd: number): Uint8Array {
 }
 
 /** A put request that is waiting for its result. */
-export class PlainPut implements PutWaiter {
+export class PendingPut implements PutWaiter {
   readonly #call: DirectCall;
   readonly #owner: EtcdOwner;
   readonly #omittedKey: string | undefined;

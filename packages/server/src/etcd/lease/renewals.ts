@@ -17,12 +17,12 @@
 import type { Result } from '@quorate/replica/serving';
 import type { LeaseId, Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { LoggedRenewals, type Moment } from '../common/logged-renewals.js';
+import { type ClockReadings, LoggedRenewals } from '../common/logged-renewals.js';
 import type { EtcdOwner } from '../common/owner.js';
 
 type Done = (result: Result<Response>) => void;
 
-function now(): Moment {
+function now(): ClockReadings {
   return { monotonicMs: performance.now(), wallMs: Date.now() };
 }
 
@@ -31,11 +31,11 @@ type RenewalsOwner = Pick<EtcdOwner, 'door' | 'cluster' | 'refusalOf' | 'loggedR
 export class Renewals {
   readonly #owner: RenewalsOwner;
   readonly #logged: LoggedRenewals;
-  readonly #now: () => Moment;
+  readonly #now: () => ClockReadings;
   /** Whether the cluster has reached SINCE.renewalSlack. */
   #isVersionReached = false;
 
-  constructor(owner: RenewalsOwner, clock: () => Moment = now) {
+  constructor(owner: RenewalsOwner, clock: () => ClockReadings = now) {
     this.#owner = owner;
     this.#now = clock;
     this.#logged = owner.loggedRenewals ?? new LoggedRenewals();
@@ -57,7 +57,7 @@ export class Renewals {
       });
   }
 
-  #answer(lease: LeaseId, ttlSeconds: number, askedAt: Moment, done: Done): void {
+  #answer(lease: LeaseId, ttlSeconds: number, askedAt: ClockReadings, done: Done): void {
     const { door } = this.#owner;
     if (!this.#hasSlackLeft(lease, ttlSeconds)) {
       this.#log(lease, askedAt, done);
@@ -78,7 +78,7 @@ export class Renewals {
     return refusalOf?.({ kind: 'lease-renew', lease, timeMs: 0 }, undefined, 'denied') === undefined;
   }
 
-  #log(lease: LeaseId, askedAt: Moment, done: Done): void {
+  #log(lease: LeaseId, askedAt: ClockReadings, done: Done): void {
     // Leave `timeMs` at 0. The leader fills in the time when it proposes the command.
     const operation = { kind: 'lease-renew', lease, timeMs: 0 } as const;
     // Check before proposing the renewal whether the cluster version grants extra time (slack). If it does now, it still will when the

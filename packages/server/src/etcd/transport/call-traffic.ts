@@ -4,7 +4,7 @@ import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
 import { nodePlatform } from '@quorate/replica/machine';
 import type { Phases, RequestKind } from '@quorate/replica/serving';
 import { carriesTime, PLAIN_PUT_HEAD } from '@quorate/store';
-import { NAME_BYTES_MAX, type Sender, type Traffic } from '../../traffic/traffic.js';
+import { NAME_BYTES_MAX, type Traffic, type TrafficSource } from '../../traffic/traffic.js';
 import type { CallContext } from '../common/service.js';
 import { authorizationOf } from '../guards/services-by-caller.js';
 
@@ -21,10 +21,10 @@ const WITHOUT_RESULT: ReadonlySet<number> = new Set([
   GRPC_CODES.UNAVAILABLE,
 ]);
 
-type Client = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
+type ClientDetails = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
 
 /** The facts that a transport keeps about a unary call, because the request's bytes are gone when the call ends. */
-export interface CallFacts {
+export interface TrafficFacts {
   /** The start of the first key, or the command of a plain put. */
   subject: string | Uint8Array | undefined;
   isReadOnly: boolean;
@@ -43,7 +43,7 @@ export interface CallEnd {
   readonly responseBytes: number;
 }
 
-function keyOf({ subject }: CallFacts): string | undefined {
+function keyOf({ subject }: TrafficFacts): string | undefined {
   if (typeof subject !== 'object') return subject;
   const headBytes = PLAIN_PUT_HEAD.length + (carriesTime(subject) ? INT64_BYTES : 0);
   const length = readVarint(subject, headBytes, subject.length);
@@ -64,7 +64,7 @@ function firstKeyOf({ compare, success, failure }: TxnRequest): Uint8Array | und
   );
 }
 
-function senderOf(client: Client): Sender {
+function senderOf(client: ClientDetails): TrafficSource {
   return {
     authorization: authorizationOf(client),
     certificateName: client.certificateName,
@@ -78,7 +78,7 @@ export class CallTraffic {
   readonly #method: string;
   readonly #kind: RequestKind | undefined;
   /** The caller of each stream. Identifying the caller for each message would cost time, and would keep its token alive. */
-  readonly #callers = new WeakMap<Client, string>();
+  readonly #callers = new WeakMap<ClientDetails, string>();
 
   constructor(traffic: Traffic, method: string) {
     this.#traffic = traffic;
@@ -93,7 +93,7 @@ export class CallTraffic {
   }
 
   /** Notes the facts of a decoded request. */
-  received(facts: CallFacts, request: unknown): void {
+  received(facts: TrafficFacts, request: unknown): void {
     const isTxn = this.#method === 'Txn';
     if (isTxn) facts.isReadOnly = !hasWrites(request as TxnRequest);
     // The `name` of a lock or an election has bytes. That of a user or role is a string, and no key.
@@ -104,7 +104,7 @@ export class CallTraffic {
   }
 
   /** Call this when the member hands over a list, whose sending may take many turns. */
-  listing(facts: CallFacts, begunMs: number): void {
+  listing(facts: TrafficFacts, begunMs: number): void {
     facts.phases = this.#traffic.phasesOf(this.#kindOf(facts) ?? 'other', begunMs, true);
   }
 
@@ -113,8 +113,8 @@ export class CallTraffic {
   }
 
   ended(
-    client: Client,
-    facts: CallFacts,
+    client: ClientDetails,
+    facts: TrafficFacts,
     { protocol, code, ownCode, begunMs, milliseconds, responseBytes }: CallEnd,
   ): void {
     this.#traffic.ended({
@@ -138,14 +138,14 @@ export class CallTraffic {
   }
 
   /** Counts a message of a stream. A message from the client is one request. */
-  streamed(client: Client, requests: 0 | 1, bytes: number): void {
+  streamed(client: ClientDetails, requests: 0 | 1, bytes: number): void {
     if (!this.isMeasured) return;
     const caller = this.#callers.get(client) ?? this.#traffic.callerOf(senderOf(client));
     this.#callers.set(client, caller);
     this.#traffic.measurements.count(caller, this.#method, undefined, { requests, bytes, milliseconds: 0 });
   }
 
-  #kindOf({ isReadOnly }: CallFacts): RequestKind | undefined {
+  #kindOf({ isReadOnly }: TrafficFacts): RequestKind | undefined {
     return isReadOnly ? 'read' : this.#kind;
   }
 }

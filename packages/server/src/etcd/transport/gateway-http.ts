@@ -35,7 +35,7 @@ export function evicted(message: string, cause: Cause = 'full', isUnread = true)
 }
 
 /** The context of a call over HTTP. */
-export class HttpCall implements CallContext {
+export class HttpCallContext implements CallContext {
   requestBytes = 0;
   /** Whether a handler has got the call. */
   isServed = false;

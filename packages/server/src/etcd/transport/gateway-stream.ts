@@ -24,7 +24,7 @@ import {
 import { encodingFailed } from '../common/errors.js';
 import type { Duplex, RpcFailure, SliceSender } from '../common/service.js';
 import { type CallCount, CLIENT_VERSION_HEADER } from './call-counts.js';
-import { HttpCall, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
+import { HttpCallContext, statusOfFailure, streamErrorLine, writeHead } from './gateway-http.js';
 import { type CutResult, JsonObjects } from './json-objects.js';
 import { JsonSender } from './json-sender.js';
 import { convertNextSlice, joinSlices } from './json-slices.js';
@@ -41,7 +41,7 @@ export interface GatewayStreamOptions {
 }
 
 export class GatewayStream implements Duplex<unknown, unknown> {
-  readonly call: HttpCall;
+  readonly call: HttpCallContext;
   readonly #request: Codec<unknown>;
   readonly #response: Codec<unknown>;
   readonly #incoming: IncomingMessage;
@@ -88,7 +88,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
       this.#inbox.push(text);
       this.#inboxChars += text.length;
     });
-    this.call = new HttpCall(incoming, outgoing, (failure) => this.#finish(failure));
+    this.call = new HttpCallContext(incoming, outgoing, (failure) => this.#finish(failure));
     this.#unpin = this.call.claim?.pin();
     const begunMs = performance.now();
     options.count.begin(this.call.metadata(CLIENT_VERSION_HEADER));

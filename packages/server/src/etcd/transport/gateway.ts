@@ -29,8 +29,8 @@ import { encodingFailed } from '../common/errors.js';
 import type { List, Reply, RpcFailure, Served } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
-import type { CallFacts } from './call-traffic.js';
-import { answer, answerFailure, evicted, HttpCall, readBody, timeoutOf, writeHead } from './gateway-http.js';
+import type { TrafficFacts } from './call-traffic.js';
+import { answer, answerFailure, evicted, HttpCallContext, readBody, timeoutOf, writeHead } from './gateway-http.js';
 import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
 import { JsonObjects } from './json-objects.js';
@@ -128,7 +128,7 @@ export class Gateway {
   }
 
   #refuse(incoming: IncomingMessage, outgoing: ServerResponse, failure: RpcFailure): void {
-    const call = new HttpCall(incoming, outgoing, () => {
+    const call = new HttpCallContext(incoming, outgoing, () => {
       answerFailure(outgoing, failure, true);
       call.over();
     });
@@ -152,7 +152,7 @@ export class Gateway {
       this.#refuse(incoming, outgoing, evicted(refusal));
       return;
     }
-    const call = new HttpCall(incoming, outgoing, (failure) => reply.cutShort(failure));
+    const call = new HttpCallContext(incoming, outgoing, (failure) => reply.cutShort(failure));
     const { response } = served.method;
     const count = this.#options.counts.of(served.method);
     const reply = new HttpReply(call, outgoing, {
@@ -196,7 +196,7 @@ export class Gateway {
   #receive(
     codec: Codec<unknown>,
     outgoing: ServerResponse,
-    call: HttpCall,
+    call: HttpCallContext,
     reply: Pick<Reply<never>, 'fail'>,
     then: (message: unknown) => void,
   ): void {
@@ -229,7 +229,7 @@ export class Gateway {
   }
 
   /** Decodes a request within its limits. Returns undefined if the call has failed instead. */
-  #admitted(codec: Codec<unknown>, body: Buffer, call: HttpCall, reply: Pick<Reply<never>, 'fail'>): unknown {
+  #admitted(codec: Codec<unknown>, body: Buffer, call: HttpCallContext, reply: Pick<Reply<never>, 'fail'>): unknown {
     const { messageBytesMax, requestBytesMax, txnOperationsMax } = this.#options;
     const parts = new RequestParts(codec, txnOperationsMax);
     const message = decoded(codec, parts, body, reply);
@@ -317,18 +317,18 @@ interface HttpReplyOptions<Response> {
   readonly unreadMs: number;
 }
 
-class HttpReply<Response> implements Reply<Response>, CallFacts {
-  subject: CallFacts['subject'] = undefined;
+class HttpReply<Response> implements Reply<Response>, TrafficFacts {
+  subject: TrafficFacts['subject'] = undefined;
   isReadOnly = false;
-  phases: CallFacts['phases'] = undefined;
-  readonly #call: HttpCall;
+  phases: TrafficFacts['phases'] = undefined;
+  readonly #call: HttpCallContext;
   readonly #outgoing: ServerResponse;
   readonly #options: HttpReplyOptions<Response>;
   readonly #begunMs: number;
   #isAnswered = false;
   #unpin: (() => void) | undefined;
 
-  constructor(call: HttpCall, outgoing: ServerResponse, options: HttpReplyOptions<Response>) {
+  constructor(call: HttpCallContext, outgoing: ServerResponse, options: HttpReplyOptions<Response>) {
     this.#call = call;
     this.#outgoing = outgoing;
     this.#options = options;

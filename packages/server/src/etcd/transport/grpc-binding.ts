@@ -16,7 +16,7 @@ import {
   trailersOf,
 } from '../common/service.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
-import type { CallFacts } from './call-traffic.js';
+import type { TrafficFacts } from './call-traffic.js';
 import { GrpcList } from './grpc-list.js';
 import { RequestParts } from './request-parts.js';
 
@@ -196,12 +196,12 @@ const WRITER_BYTES_KEPT = 1024 * 1024;
 const newWriter = (): Writer => new Writer(undefined, REFERENCED_BYTES_MIN);
 let writer = newWriter();
 
-class GrpcReply<Response> implements Reply<Response>, DirectCall, CallFacts {
-  subject: CallFacts['subject'] = undefined;
+class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
+  subject: TrafficFacts['subject'] = undefined;
   isReadOnly = false;
   readonly requestBytes: number;
   readonly ticket: SentTicket | undefined;
-  phases: CallFacts['phases'] = undefined;
+  phases: TrafficFacts['phases'] = undefined;
   /** Called when the handler has settled. Until then the request stays charged, even if its client has left. */
   readonly unpin: (() => void) | undefined;
   readonly #call: UnaryCall;

@@ -4,11 +4,11 @@ import type { ClusterCalls } from '@quorate/ui/protocol/cluster';
 import type { Nothing } from '@quorate/ui/protocol/common';
 import { memberIdText } from '../../common/member-id.js';
 import { checks } from '../common/arguments.js';
-import { type Call, stream, type Table, write } from '../common/call.js';
+import { type PageCall, type PageCallTable, stream, write } from '../common/call.js';
 import { notFound } from '../common/errors.js';
 import { follow } from './stream.js';
 
-function change(act: (cluster: Cluster, id: number) => Promise<void>): Call<Nothing, never> {
+function change(act: (cluster: Cluster, id: number) => Promise<void>): PageCall<Nothing, never> {
   return write<{ readonly id: string }, Nothing>(
     { id: checks.name },
     async ({ id }, { cluster }) => {
@@ -21,7 +21,7 @@ function change(act: (cluster: Cluster, id: number) => Promise<void>): Call<Noth
   );
 }
 
-export const CLUSTER_CALLS: Table<ClusterCalls> = {
+export const CLUSTER_CALLS: PageCallTable<ClusterCalls> = {
   stream: stream({ watchers: checks.optional(checks.flag), slowRequests: checks.optional(checks.flag) }, follow, {
     purpose: 'status',
   }),

@@ -22,7 +22,7 @@ const QUOTA_WARNING = 0.8;
 const LEADERLESS_WARNING_MS = 10_000;
 const LIST = new Intl.ListFormat('en-GB');
 
-export interface Verdict {
+export interface HealthVerdict {
   readonly health: Health;
   readonly problems: readonly Problem[];
 }
@@ -31,14 +31,14 @@ export function judge(
   round: Round,
   { members, leaderships }: Pick<Overview, 'members' | 'leaderships'>,
   nameOf: (id: number) => string,
-): Verdict {
+): HealthVerdict {
   const voters = members.filter(({ isVoter }) => isVoter);
   const counts = {
     voters: voters.length,
     quorum: quorumOf(voters.length),
     reachable: voters.filter(isReachable).length,
   };
-  const verdict = (level: Health['level'], state: Health['state'], problems: readonly Problem[]): Verdict => ({
+  const verdict = (level: Health['level'], state: Health['state'], problems: readonly Problem[]): HealthVerdict => ({
     health: { level, state, ...counts },
     problems,
   });

@@ -45,14 +45,14 @@ export interface Round {
   readonly events: readonly MemberEvent[];
 }
 
-export interface Listener {
+export interface RoundListener {
   readonly wantsWatchers: boolean;
   round(round: Round): void;
 }
 
 export type ReportSource = Pick<Reports, 'status' | 'own' | 'ask' | 'onReport' | 'versionWith'>;
 
-interface Peer {
+interface PeerReports {
   report: MemberReport | undefined;
   reportMs: number | undefined;
   /** The latest of the member's events that has been collected. */
@@ -66,8 +66,8 @@ const ALL_ROUNDS = new WeakMap<ReportSource, Rounds>();
 
 export class Rounds {
   readonly #reports: ReportSource;
-  readonly #listeners = new Set<Listener>();
-  readonly #peers = new Map<number, Peer>();
+  readonly #listeners = new Set<RoundListener>();
+  readonly #peers = new Map<number, PeerReports>();
   /** The members for which the current round waits. */
   readonly #awaited = new Set<number>();
   #events: readonly MemberEvent[] = [];
@@ -90,7 +90,7 @@ export class Rounds {
   }
 
   /** Gives the listener a recent round at once if there is one, and then every round. Returns a function that removes the listener. */
-  listen(listener: Listener): () => void {
+  listen(listener: RoundListener): () => void {
     const isFirst = this.#listeners.size === 0;
     const sinceMs = performance.now() - this.#begunMs;
     this.#listeners.add(listener);
@@ -104,7 +104,7 @@ export class Rounds {
     return () => this.#remove(listener);
   }
 
-  #remove(listener: Listener): void {
+  #remove(listener: RoundListener): void {
     if (!this.#listeners.delete(listener) || this.#listeners.size > 0) return;
     clearTimeout(this.#next);
     clearTimeout(this.#deadline);
@@ -125,7 +125,7 @@ export class Rounds {
     for (const id of this.#peers.keys())
       if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
     // The overview needs the slow requests too, to say that there are many.
-    const requestTo = ({ run, eventNumber }: Peer): ReportRequest => ({
+    const requestTo = ({ run, eventNumber }: PeerReports): ReportRequest => ({
       run,
       eventNumber,
       withWatchers,
@@ -149,7 +149,7 @@ export class Rounds {
     peer.unanswered += 1;
   }
 
-  #peer(id: number): Peer {
+  #peer(id: number): PeerReports {
     const peer = this.#peers.get(id) ?? {
       report: undefined,
       reportMs: undefined,
@@ -207,7 +207,7 @@ export class Rounds {
   }
 }
 
-function contactOf({ report, unanswered }: Peer, version: number | undefined): Contact {
+function contactOf({ report, unanswered }: PeerReports, version: number | undefined): Contact {
   if (version === undefined) return 'unreachable';
   if (version < SINCE.reports) return 'older';
   if (unanswered > SILENT_ROUNDS) return 'silent';

@@ -1,7 +1,7 @@
 /** The page's one stream: an overview each second, new events, and the watchers or slow requests for a page that shows them. */
 import { type Demand, EVERY_KEY_FROM } from '@quorate/store';
 import type { ClusterCalls, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
-import type { CallContext, Send } from '../common/call.js';
+import type { PageCallContext, SendMessage } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { eventsAfter } from './events.js';
 import { slowRequestsOf } from './operations.js';
@@ -18,8 +18,8 @@ const overviews = new WeakMap<Round, Overview>();
 /** Sends rounds until the call ends. A page that reads slowly misses rounds, but no events, and nothing is queued for it. */
 export async function follow(
   { watchers = false, slowRequests = false }: ClusterCalls['stream']['request'],
-  { door, signal }: Pick<CallContext, 'door' | 'signal'>,
-  send: Send<StreamMessage>,
+  { door, signal }: Pick<PageCallContext, 'door' | 'signal'>,
+  send: SendMessage<StreamMessage>,
 ): Promise<void> {
   const { reports } = door;
   if (reports === undefined) throw new CallError(501, 'unsupported', 'this member gives no reports');

@@ -1,5 +1,5 @@
 /**
- * The definition of a call of the web page. Each area exports a Table of calls that read(), write() and stream() have made.
+ * The definition of a call of the web page. Each area exports a PageCallTable of calls that read(), write() and stream() have made.
  *
  * A call reaches the member only through its context, which has the visitor's permissions. Only the context of a write() can change
  * anything, and each such change gets a line in the audit log.
@@ -15,7 +15,7 @@ export interface BareContext {
   readonly signal: AbortSignal;
 }
 
-export interface CallContext extends BareContext {
+export interface PageCallContext extends BareContext {
   /**
    * The visitor's door. Unlike a plain UserDoor, it also judges watches and leases. Call store() again after each `await`, because
    * permissions may change. rights() has all users and their password hashes, so call demand() before you reveal a part of it.
@@ -54,49 +54,49 @@ export interface CallSettings {
 /**
  * Sends one message of a stream, and resolves when there is room for the next. Never rejects: after the stream's end, it does nothing.
  */
-export type Send<Message> = (message: Message) => Promise<void>;
+export type SendMessage<Message> = (message: Message) => Promise<void>;
 
-export interface Call<Response = unknown, Message = unknown, Context = CallContext> extends CallSettings {
+export interface PageCall<Response = unknown, Message = unknown, Context = PageCallContext> extends CallSettings {
   readonly kind: 'read' | 'write' | 'stream';
   /** Checks the arguments, and runs the call. */
-  readonly run: (body: unknown, context: Context, send: Send<Message>) => Promise<Response>;
+  readonly run: (body: unknown, context: Context, send: SendMessage<Message>) => Promise<Response>;
 }
 
-export type AnyTable<Context = CallContext> = Readonly<Record<string, Call<unknown, unknown, Context>>>;
+export type AnyTable<Context = PageCallContext> = Readonly<Record<string, PageCall<unknown, unknown, Context>>>;
 
 /** The implementation of an area's calls, as its file in the page's `protocol/` declares them. */
-export type Table<Calls, Context = CallContext> = {
+export type PageCallTable<Calls, Context = PageCallContext> = {
   readonly [Name in keyof Calls]: Calls[Name] extends { message: infer Message }
-    ? Call<void, Message, Context>
-    : Call<Calls[Name] extends { response: infer Response } ? Response : never, never, Context>;
+    ? PageCall<void, Message, Context>
+    : PageCall<Calls[Name] extends { response: infer Response } ? Response : never, never, Context>;
 };
 
 type Run<Arguments, Context, Response> = (given: Arguments, context: Context) => Response | Promise<Response>;
 
-export function read<Arguments extends object, Response, Context = CallContext>(
+export function read<Arguments extends object, Response, Context = PageCallContext>(
   shape: Shape<Arguments>,
   run: Run<Arguments, Context, Response>,
   settings: CallSettings = {},
-): Call<Response, never, Context> {
+): PageCall<Response, never, Context> {
   const check = checks.record(shape);
   return { ...settings, kind: 'read', run: async (body, context) => await run(check('', body), context) };
 }
 
 /** A call that may change something. A read-only page refuses it. */
-export function write<Arguments extends object, Response, Context = CallContext>(
+export function write<Arguments extends object, Response, Context = PageCallContext>(
   shape: Shape<Arguments>,
   run: Run<Arguments, Context, Response>,
   settings: CallSettings = {},
-): Call<Response, never, Context> {
+): PageCall<Response, never, Context> {
   return { ...read(shape, run, settings), kind: 'write' };
 }
 
 /** A call that sends server-sent events until `run` settles. It has no timeout, so `run` must end when the signal is aborted. */
-export function stream<Arguments extends object, Message, Context = CallContext>(
+export function stream<Arguments extends object, Message, Context = PageCallContext>(
   shape: Shape<Arguments>,
-  run: (given: Arguments, context: Context, send: Send<Message>) => Promise<void>,
+  run: (given: Arguments, context: Context, send: SendMessage<Message>) => Promise<void>,
   settings: CallSettings = {},
-): Call<void, Message, Context> {
+): PageCall<void, Message, Context> {
   const check = checks.record(shape);
   return { ...settings, kind: 'stream', run: async (body, context, send) => await run(check('', body), context, send) };
 }

@@ -4,7 +4,7 @@ import type { Cluster, ServedDoor } from '@quorate/replica';
 import { clusterThrough, MemberBackend } from '@quorate/replica/serving';
 import type { Callers } from '../../auth/callers.js';
 import { CLUSTER_CHANGES } from '../../http-api/audited.js';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { invalid } from '../common/errors.js';
 import { type DoorRules, NO_WRITES, type PageDoor } from './page-door.js';
 
@@ -24,7 +24,7 @@ export class DoorStore extends Store {
   }
 }
 
-export interface ContextParts extends Pick<CallContext, 'signal' | 'user' | 'isReadOnly'> {
+export interface ContextParts extends Pick<PageCallContext, 'signal' | 'user' | 'isReadOnly'> {
   readonly door: PageDoor;
   readonly rules: DoorRules;
   /** The member's own interface. */
@@ -33,7 +33,7 @@ export interface ContextParts extends Pick<CallContext, 'signal' | 'user' | 'isR
   readonly callers: Callers;
 }
 
-export function contextOf({ rules, cluster, isOwner, callers, ...plain }: ContextParts): CallContext {
+export function contextOf({ rules, cluster, isOwner, callers, ...plain }: ContextParts): PageCallContext {
   const { door, signal, user } = plain;
   let store: Store | undefined;
   return {

@@ -36,7 +36,7 @@ export class Slots {
 }
 
 /** Lets calls run one after the other. Callers take turns, so a caller waits for at most one call of each other caller. */
-export class Queue {
+export class FairQueue {
   /** The calls that wait, by caller. The caller whose turn is next comes first. */
   readonly #lines = new Map<string, Set<() => Promise<void>>>();
   #isRunning = false;

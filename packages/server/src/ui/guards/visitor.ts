@@ -7,7 +7,7 @@
 import type { IncomingMessage } from 'node:http';
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
 import { SYSTEM } from '@quorate/store';
-import { type Callers, type Credentials, textOf } from '../../auth/callers.js';
+import { type Callers, type PresentedCredentials, textOf } from '../../auth/callers.js';
 import { Peer } from '../../listen/peer.js';
 import { CallError } from '../common/errors.js';
 
@@ -20,7 +20,7 @@ const AUTH_DISABLED = new CallError(503, 'unavailable', 'authentication has just
 export class Visitor {
   /** The client's host:port. */
   readonly address: string;
-  readonly credentials: Credentials;
+  readonly credentials: PresentedCredentials;
   /** Whether the application has let the visitor act as the member's owner. */
   readonly isOwner: boolean;
   readonly #callers: Callers;

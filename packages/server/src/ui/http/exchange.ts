@@ -39,9 +39,9 @@ const OVER = new CallError(503, 'cancelled', 'the call is over');
 const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
 
 /** Parses a request's body as JSON. Until then, the body takes nothing of the heap. */
-export type Body = () => unknown;
+export type BodyParser = () => unknown;
 
-export class Exchange {
+export class PageExchange {
   readonly incoming: IncomingMessage;
   /** Resolves when the response has been sent, or the connection has closed. */
   readonly closed: Promise<void>;
@@ -91,7 +91,7 @@ export class Exchange {
     return this.#over.signal;
   }
 
-  async body(bytesMax: number): Promise<Body> {
+  async body(bytesMax: number): Promise<BodyParser> {
     const { incoming } = this;
     // A body parser of the application has read the body already.
     const given: unknown = incoming.readableEnded ? (incoming as { body?: unknown }).body : await this.#read(bytesMax);

@@ -6,9 +6,9 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { claimOf } from '../../listen/claims.js';
 import type { ForeignListener } from '../../listen/early-responses.js';
 import { OwnHosts } from '../../listen/own-hosts.js';
-import type { AnyTable, BareContext, Call } from '../common/call.js';
+import type { AnyTable, BareContext, PageCall } from '../common/call.js';
 import { CallError } from '../common/errors.js';
-import { Exchange, limitRest, STOPPING } from './exchange.js';
+import { limitRest, PageExchange, STOPPING } from './exchange.js';
 import { sendFile, sendText } from './files.js';
 import { foreignReason, mayBeRebound } from './origin.js';
 
@@ -17,14 +17,14 @@ const TIMEOUT_MS = 30_000;
 const KIBIBYTE = 1024;
 
 /** The longest request of each kind of call. A write has room for etcd's largest value in base64. */
-export const BODY_BYTES_MAX: Readonly<Record<Call['kind'], number>> = {
+export const BODY_BYTES_MAX: Readonly<Record<PageCall['kind'], number>> = {
   read: 256 * KIBIBYTE,
   stream: 256 * KIBIBYTE,
   write: 4096 * KIBIBYTE,
 };
 
 /** Executes a call and responds, or throws. */
-export type Responder = (name: string, exchange: Exchange) => Promise<void>;
+export type Responder = (name: string, exchange: PageExchange) => Promise<void>;
 
 export interface PageHandlerOptions {
   readonly responder: Responder;
@@ -43,7 +43,7 @@ export interface PageHandlerOptions {
 export class PageHandler {
   readonly #options: PageHandlerOptions;
   readonly #hosts: OwnHosts;
-  readonly #exchanges = new Set<Exchange>();
+  readonly #exchanges = new Set<PageExchange>();
   #isClosed = false;
 
   constructor(options: PageHandlerOptions) {
@@ -76,7 +76,7 @@ export class PageHandler {
 
   async #call(name: string, incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> {
     const { responder, timeoutMs = TIMEOUT_MS, hostsSetting, onForeign, onFault } = this.#options;
-    const exchange = new Exchange(incoming, outgoing, timeoutMs, onFault);
+    const exchange = new PageExchange(incoming, outgoing, timeoutMs, onFault);
     this.#exchanges.add(exchange);
     void exchange.closed.then(() => this.#exchanges.delete(exchange));
     const unpin = claimOf(incoming)?.pin();
@@ -112,10 +112,10 @@ export class PageHandler {
 
 /** Runs a call with its arguments, and responds. `judge` throws if the visitor may no longer get a response. */
 export async function execute<Context>(
-  call: Call<unknown, unknown, Context>,
+  call: PageCall<unknown, unknown, Context>,
   body: unknown,
   context: Context,
-  exchange: Exchange,
+  exchange: PageExchange,
   judge: () => void = () => {},
 ): Promise<void> {
   exchange.signal.throwIfAborted();

@@ -2,8 +2,8 @@
 import { setTimeout as rest } from 'node:timers/promises';
 import { slicedWork } from '@quorate/replica/serving';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
-import type { Span } from '@quorate/ui/protocol/keys';
-import type { CallContext } from '../common/call.js';
+import type { ReadableRevisions } from '@quorate/ui/protocol/keys';
+import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 
 /** Work of one call that returns a cursor: about 100,000 keys. */
@@ -17,9 +17,9 @@ const LATE_SLICES = 20;
 
 /** Runs `work` on a view with the visitor's permissions. The work ends with the call. */
 export async function browse<Response extends object>(
-  { door, signal }: CallContext,
+  { door, signal }: PageCallContext,
   work: (view: BrowseView) => Sliced<Response>,
-): Promise<Response & Span> {
+): Promise<Response & ReadableRevisions> {
   const view = door.store().browse();
   try {
     const slices = work(view);
@@ -47,7 +47,7 @@ export async function browse<Response extends object>(
   }
 }
 
-function spanOf(view: BrowseView): Span {
+function spanOf(view: BrowseView): ReadableRevisions {
   return { oldest: Math.max(1, view.compactRevision), latest: view.revision };
 }
 

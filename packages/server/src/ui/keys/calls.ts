@@ -1,9 +1,9 @@
 /** The calls of Keys and History. */
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import type { Table } from '../common/call.js';
+import type { PageCallTable } from '../common/call.js';
 import { HISTORY } from './history.js';
 import { READS } from './reads.js';
 import { RESTORES } from './restore.js';
 import { WRITES } from './writes.js';
 
-export const KEYS_CALLS: Table<KeysCalls> = { ...READS, ...WRITES, ...HISTORY, ...RESTORES };
+export const KEYS_CALLS: PageCallTable<KeysCalls> = { ...READS, ...WRITES, ...HISTORY, ...RESTORES };

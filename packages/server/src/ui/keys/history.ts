@@ -5,7 +5,7 @@ import type { Change, KeysCalls } from '@quorate/ui/protocol/keys';
 import { momentAt } from '../../common/moments.js';
 import { checks } from '../common/arguments.js';
 import { jsonKey } from '../common/bytes.js';
-import { read, type Table } from '../common/call.js';
+import { type PageCallTable, read } from '../common/call.js';
 import { invalid, notFound } from '../common/errors.js';
 import { from, intervalsOf, key, limit, prefix, revision, SCOPE, shape } from './arguments.js';
 import { browse, readable, WORK_MAX } from './browsing.js';
@@ -21,7 +21,7 @@ function changeRow(_: unknown, change: ChangedRevision): Change {
   };
 }
 
-export const HISTORY: Table<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'keys/compare'>> = {
+export const HISTORY: PageCallTable<Pick<KeysCalls, 'keys/changes' | 'keys/moment' | 'keys/compare'>> = {
   'keys/changes': read(
     shape({
       prefix: checks.optional(prefix),

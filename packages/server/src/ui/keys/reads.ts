@@ -8,7 +8,7 @@ import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Found, KeysCalls } from '@quorate/ui/protocol/keys';
 import { checks } from '../common/arguments.js';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
-import { type CallContext, read, type Table } from '../common/call.js';
+import { type PageCallContext, type PageCallTable, read } from '../common/call.js';
 import { invalid } from '../common/errors.js';
 import { from, KEYS_MAX, key, limit, listOf, prefix, revision, shape } from './arguments.js';
 import { browse, readable, WORK_MAX } from './browsing.js';
@@ -33,14 +33,14 @@ const prefixes: Check<readonly string[]> = (name, value) => {
   return list;
 };
 
-function leaseOf({ door }: CallContext, lease: bigint): Found['lease'] {
+function leaseOf({ door }: PageCallContext, lease: bigint): Found['lease'] {
   if (lease === NO_LEASE) return undefined;
   const info = door.store().lease(lease);
   const leftMs = info && Math.max(0, info.deadlineMs - door.timeMs());
   return { id: lease.toString(16), isTtl: info?.ttlMs !== undefined, leftMs };
 }
 
-export const READS: Table<Pick<KeysCalls, 'keys/children' | 'keys/sizes' | 'keys/search' | 'keys/get'>> = {
+export const READS: PageCallTable<Pick<KeysCalls, 'keys/children' | 'keys/sizes' | 'keys/search' | 'keys/get'>> = {
   'keys/children': read(
     shape({ prefix, separators: listOf(key, 0, SEPARATORS_MAX), from, limit, ...AT }),
     (given, context) =>

@@ -5,7 +5,7 @@
  * budget would destroy the values of the later steps. The last step may do so, because nothing is read after it.
  */
 import type { Difference } from '@quorate/store/browse/changes';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { KEYS_MAX } from './arguments.js';
 
@@ -14,7 +14,7 @@ const STEP_BYTES_MAX = 1024 * 1024;
 /** Upper bound on the bytes of history that a change adds besides its key and the replaced value. */
 const CHANGE_BYTES_MAX = 192;
 
-export class Steps {
+export class RestoreSteps {
   /** Number of steps that have begun. */
   count = 0;
   #keys = 0;
@@ -39,7 +39,7 @@ export class Steps {
   }
 
   /** Throws if the steps before the last could cause the compaction of `revision`. */
-  requireRoom({ door }: CallContext, revision: number): void {
+  requireRoom({ door }: PageCallContext, revision: number): void {
     const room = door.historyRoomOf?.(revision);
     if (room === undefined || (this.#earlierGrowthBytes <= room.bytes && this.count - 1 <= room.revisions)) return;
     throw new CallError(

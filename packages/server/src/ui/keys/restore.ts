@@ -12,10 +12,10 @@ import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/sto
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
-import { read, type Table, write } from '../common/call.js';
+import { type PageCallTable, read, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
 import { browse, readable, WORK_MAX } from './browsing.js';
-import { Steps } from './restore-steps.js';
+import { RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, isAt, transact } from './writes.js';
 
@@ -64,7 +64,7 @@ function* survey(
   view: BrowseView,
   restore: Restore,
   first: Key,
-  steps: Steps,
+  steps: RestoreSteps,
   seen?: (one: Difference) => void,
 ): Sliced<boolean> {
   const workMax = view.work + SURVEY_WORK_MAX;
@@ -88,7 +88,7 @@ function operationOf(difference: Difference): Operation {
   return putOf(key, right.value, lifetime);
 }
 
-export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
+export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'keys/restore'>> = {
   'keys/restore-preview': read(
     shape({ ...RESTORE, seenRevision: checks.optional(revision) }),
     (given, context) =>
@@ -97,7 +97,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
         const shown: Difference[] = [];
         const withChoice = { ...given, dropsLeases: true };
         const withoutChoice = { ...given, dropsLeases: false };
-        const steps = new Steps();
+        const steps = new RestoreSteps();
         let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
         const isMore = yield* survey(view, given, '', steps, (one) => {
           if (isLeft(withChoice, one)) {
@@ -120,7 +120,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
 
   'keys/restore': write(shape({ ...RESTORE, seenRevision: revision, from }), async (given, context) => {
     const { changes, skipped, next, operations, latest } = await browse(context, function* (view) {
-      const steps = new Steps();
+      const steps = new RestoreSteps();
       const step = { changes: [] as Difference[], skipped: 0 };
       // The walk ends at the first change of the next step, so `next` is set only if there is such a step.
       const following = yield* visit(view, given, given.from, {
@@ -136,7 +136,7 @@ export const RESTORES: Table<Pick<KeysCalls, 'keys/restore-preview' | 'keys/rest
       });
       // The first step answers for all, so that a refusal comes before any write. Each later step answers for its own write.
       if (given.from === '' && following !== undefined) {
-        const all = new Steps();
+        const all = new RestoreSteps();
         yield* survey(view, given, '', all);
         all.requireRoom(context, given.revision);
       }

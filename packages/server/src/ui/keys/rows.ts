@@ -4,7 +4,7 @@ import type { Difference as StoreDifference } from '@quorate/store/browse/change
 import type { Hit as StoreHit } from '@quorate/store/browse/search';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
-import type { Difference, Hit, KeyRow, Summary } from '@quorate/ui/protocol/keys';
+import type { Difference, Hit, KeyRow, ValueSummary } from '@quorate/ui/protocol/keys';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 
 const PREVIEW_BYTES = 120;
@@ -37,7 +37,7 @@ function boundary(value: Uint8Array, offset: number): number {
   return at;
 }
 
-function summaryOf(view: BrowseView, { value, modRevision, lease }: KeyValue): Summary {
+function summaryOf(view: BrowseView, { value, modRevision, lease }: KeyValue): ValueSummary {
   const preview = jsonBytes(value.subarray(0, boundary(value, PREVIEW_BYTES)));
   const summary = { bytes: value.length, modRevision, preview };
   return lease === NO_LEASE ? summary : { ...summary, lease: view.keyspace.leases.has(lease) ? 'alive' : 'gone' };

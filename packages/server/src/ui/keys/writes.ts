@@ -6,7 +6,7 @@ import { type Compare, type Key, type Operation, putOf, type TxnResponse } from 
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import { bytesArgument, checks } from '../common/arguments.js';
-import { type CallContext, type Table, write } from '../common/call.js';
+import { type PageCallContext, type PageCallTable, write } from '../common/call.js';
 import { conflict } from '../common/errors.js';
 import { KEYS_MAX, key, listOf, revision, shape } from './arguments.js';
 
@@ -21,7 +21,7 @@ export function deletionOf(name: Key): Operation {
 
 /** Throws a conflict with the message `otherwise` unless all compares hold. */
 export async function transact(
-  { door }: CallContext,
+  { door }: PageCallContext,
   compares: readonly Compare[],
   success: readonly Operation[],
   otherwise: string,
@@ -42,7 +42,7 @@ function deletedBy(response: TxnResponse): { readonly revision: number; readonly
   return { revision: response.revision, deleted };
 }
 
-export const WRITES: Table<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/delete-prefix'>> = {
+export const WRITES: PageCallTable<Pick<KeysCalls, 'keys/put' | 'keys/delete' | 'keys/delete-prefix'>> = {
   'keys/put': write(shape({ key, value: bytesArgument, ifRevision: checks.count }), async (given, context) => {
     const exists = given.ifRevision > 0;
     const put = putOf(given.key, given.value, { ignoreLease: exists });

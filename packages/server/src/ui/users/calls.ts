@@ -5,7 +5,7 @@ import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { jsonKey } from '../common/bytes.js';
-import { type CallContext, read, type Table } from '../common/call.js';
+import { type PageCallContext, type PageCallTable, read } from '../common/call.js';
 import { invalid, notFound } from '../common/errors.js';
 import { isRoot } from '../work/leases.js';
 import { keyOf, NAMES, pageOf, rowsOf } from '../work/pages.js';
@@ -36,7 +36,7 @@ function roleOf({ roles }: AuthState, role: string, shownMax: number): Role {
   };
 }
 
-function accountOf(user: string, { door, demand }: CallContext): Account {
+function accountOf(user: string, { door, demand }: PageCallContext): Account {
   demand({ kind: 'show-user', user });
   const account = door.rights().auth.users.get(user);
   if (account === undefined) throw notFound('there is no user of this name');
@@ -52,7 +52,7 @@ async function listOf<Row>(
   return { ...page, rows: await rowsOf(page.rows, async (one) => rowOf(one)) };
 }
 
-export const USERS_CALLS: Table<UsersCalls> = {
+export const USERS_CALLS: PageCallTable<UsersCalls> = {
   users: read(NAMES, async (request, context) => {
     const { auth } = context.door.rights();
     const seesAll = isRoot(context);

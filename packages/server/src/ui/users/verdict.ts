@@ -2,7 +2,7 @@
 import type { AuthState, Demand, Key, LeaseKeys, User } from '@quorate/store';
 import { Judge } from '@quorate/store/auth/judge';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
-import type { Action, Verdict } from '@quorate/ui/protocol/users';
+import type { AccessVerdict, Action } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
 
 /** No question names a lease. */
@@ -18,7 +18,7 @@ export function demandOf(action: Action, key: Key, isPrefix: boolean): Demand {
   return action === 'read' ? { kind: 'watch', ...keys } : { kind: 'delete', ...keys, returnPrevious: false };
 }
 
-export function verdictOf(auth: AuthState, clusterVersion: number, user: User, demand: Demand): Verdict {
+export function verdictOf(auth: AuthState, clusterVersion: number, user: User, demand: Demand): AccessVerdict {
   const allow = (roles: readonly string[]): boolean => {
     const state = { ...auth, isEnabled: true, users: new Map([[user.name, { ...user, roles }]]) };
     const judge = new Judge(state, NO_LEASES, () => clusterVersion);

@@ -2,7 +2,7 @@
 import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
 import { MemberBackend } from '@quorate/replica/serving';
 import { nextSlice, type Operation } from '@quorate/store';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 
 /** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
 const KEYS_MAX = 20_000;
@@ -15,7 +15,7 @@ class BoundedStore extends Store {
 }
 
 /** Returns a store that refuses a read of more than `bytesMax` of keys and values. The store ends with the call. */
-export function boundedStore({ door, signal }: CallContext, bytesMax: number): Store {
+export function boundedStore({ door, signal }: PageCallContext, bytesMax: number): Store {
   const checkRead = (read: Operation): void => {
     let [keys, keyBytes, bytes] = [0, 0, 0];
     const measure = (operation: Operation): void => {

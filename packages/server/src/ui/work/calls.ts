@@ -5,7 +5,7 @@ import type { LeaseId } from '@quorate/store';
 import type { Nothing } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
-import { read, type Table, write } from '../common/call.js';
+import { type PageCallTable, read, write } from '../common/call.js';
 import { parsedJson } from '../common/json.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
@@ -34,7 +34,7 @@ async function done(change: Promise<void>): Promise<Nothing> {
   return {};
 }
 
-export const WORK_CALLS: Table<WorkCalls> = {
+export const WORK_CALLS: PageCallTable<WorkCalls> = {
   'work/problems': read({}, (_, context) => findProblems(context), { isSlow: true }),
 
   queues: read(NAMES, listQueues, { isSlow: true }),

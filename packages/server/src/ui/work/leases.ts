@@ -6,7 +6,7 @@ import type { Key, LeaseId } from '@quorate/store';
 import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Lease, LeaseTimes, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonKey } from '../common/bytes.js';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
 import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
@@ -16,12 +16,12 @@ const KEYS_MAX = 100;
 /** Bytes of keys after which no further key of a lease is named. */
 const KEY_BYTES_MAX = 64 * 1024;
 
-export function isRoot({ door }: CallContext): boolean {
+export function isRoot({ door }: PageCallContext): boolean {
   return door.refusalOf({ kind: 'root' }) === undefined;
 }
 
 /** Any user may ask for a lease's times. Returns undefined if the lease has ended. */
-export function timesOf(id: LeaseId, context: CallContext): LeaseTimes | undefined {
+export function timesOf(id: LeaseId, context: PageCallContext): LeaseTimes | undefined {
   const info = context.door.store().lease(id);
   if (info === undefined) return undefined;
   const ttlMs = info.ttlMs ?? 1000 * info.ttlSeconds;
@@ -30,7 +30,7 @@ export function timesOf(id: LeaseId, context: CallContext): LeaseTimes | undefin
   return { id: id.toString(16), ttlMs, leftMs, user: user === context.user || isRoot(context) ? user : undefined };
 }
 
-function isShown(id: LeaseId, view: BrowseView, context: CallContext): boolean {
+function isShown(id: LeaseId, view: BrowseView, context: PageCallContext): boolean {
   const { leases } = view.keyspace;
   const info = leases.get(id);
   if (info === undefined || context.door.refusalOf({ kind: 'lease-keys', lease: id }) !== undefined) return false;
@@ -40,7 +40,7 @@ function isShown(id: LeaseId, view: BrowseView, context: CallContext): boolean {
 }
 
 /** Call this in the turn in which isShown() has returned true. */
-function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: CallContext): Lease {
+function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: PageCallContext): Lease {
   const { leases } = view.keyspace;
   const attached = leases.keysOf(id);
   const keys: Key[] = [];
@@ -62,7 +62,7 @@ function* hasKey(id: LeaseId, matches: (key: Key) => boolean, view: BrowseView):
 }
 
 /** The cursor is the number of rows on earlier pages, because the order of grants has no key to continue from. */
-export function listLeases({ filter = '', after }: NamesRequest, context: CallContext): Promise<Paged<Lease>> {
+export function listLeases({ filter = '', after }: NamesRequest, context: PageCallContext): Promise<Paged<Lease>> {
   const from = Math.max(0, Math.trunc(Number(after)) || 0);
   const matches = matcherOf(keyOf(filter));
   const seesAll = isRoot(context);
@@ -88,7 +88,7 @@ export function listLeases({ filter = '', after }: NamesRequest, context: CallCo
 }
 
 /** Returns undefined also for a lease that the visitor does not see. */
-export function showLease(id: LeaseId, context: CallContext): Lease | undefined {
+export function showLease(id: LeaseId, context: PageCallContext): Lease | undefined {
   const view = context.door.store().browse();
   try {
     return isShown(id, view, context) ? leaseOf(id, KEYS_MAX, view, context) : undefined;
@@ -98,7 +98,7 @@ export function showLease(id: LeaseId, context: CallContext): Lease | undefined 
 }
 
 /** `keyCount` is the number that the visitor has agreed to. The store cannot compare it, so a key may still be attached in between. */
-export async function revokeLease(id: LeaseId, keyCount: number, context: CallContext): Promise<void> {
+export async function revokeLease(id: LeaseId, keyCount: number, context: PageCallContext): Promise<void> {
   const lease = showLease(id, context);
   if (lease === undefined) throw notFound('there is no such lease; it may have ended');
   if (lease.keyCount !== keyCount) throw conflict('the keys of the lease have changed, so it was not revoked');

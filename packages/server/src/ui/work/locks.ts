@@ -7,9 +7,9 @@ import type { Key, KeyValue, LeaseId } from '@quorate/store';
 import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Interval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
-import type { Lock, NamesRequest, Paged, Place } from '@quorate/ui/protocol/work';
+import type { Lock, LockWaiter, NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { jsonBytes, jsonKey } from '../common/bytes.js';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { timesOf } from './leases.js';
 import { keyOf, matcherOf, mayRead, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
@@ -50,7 +50,7 @@ class Line {
 /** Calls `visit` for each place that the visitor may read, if `isWanted` accepts its lock's name. */
 function* walk(
   view: BrowseView,
-  context: CallContext,
+  context: PageCallContext,
   isWanted: (name: Key) => boolean,
   visit: (name: Key, place: KeyValue) => void,
 ): Sliced<void> {
@@ -74,8 +74,8 @@ function* walk(
   }
 }
 
-function lockOf(name: Key, line: Line, context: CallContext): Lock | undefined {
-  const places: Place[] = [];
+function lockOf(name: Key, line: Line, context: PageCallContext): Lock | undefined {
+  const places: LockWaiter[] = [];
   let { length } = line;
   let nature: Pick<Lock, 'kind' | 'count'> | undefined;
   for (const { id, revision } of line.first) {
@@ -101,7 +101,7 @@ function countFitting(names: readonly Key[]): number {
 }
 
 /** The cursor is a name with one character per byte. */
-export function listLocks({ filter = '', after }: NamesRequest, context: CallContext): Promise<Paged<Lock>> {
+export function listLocks({ filter = '', after }: NamesRequest, context: PageCallContext): Promise<Paged<Lock>> {
   const matches = matcherOf(keyOf(filter));
   return inSlices(context, function* (view) {
     const lines = new Map<Key, Line>();
@@ -129,7 +129,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: CallCon
 }
 
 /** Reads the keys below the name, which is cheaper than a walk over all leases, and shows the line at one revision. */
-export async function showLock(name: Key, context: CallContext): Promise<Lock | undefined> {
+export async function showLock(name: Key, context: PageCallContext): Promise<Lock | undefined> {
   if (!mayRead(context, placesOf(name))) return undefined;
   return await inSlices(context, function* (view) {
     const line = new Line(PLACES_MAX);

@@ -7,7 +7,7 @@ import { type Interval, keyRangeOf, prefixInterval } from '@quorate/store/keyspa
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';
 import { checks } from '../common/arguments.js';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { unlessBad } from './bounded-store.js';
 import { inSlices } from './slices.js';
 
@@ -49,7 +49,7 @@ export async function rowsOf<Row>(
   return rows;
 }
 
-export function mayRead({ door }: CallContext, keys: Interval): boolean {
+export function mayRead({ door }: PageCallContext, keys: Interval): boolean {
   return door.refusalOf({ kind: 'watch', ...keyRangeOf(keys) }) === undefined;
 }
 
@@ -70,7 +70,7 @@ export interface Registry<Row> {
 /** Returns a page of the rows that the visitor may read. A row whose records are too large says so, and the others are served. */
 export async function listRows<Row>(
   request: NamesRequest,
-  context: CallContext,
+  context: PageCallContext,
   registry: Registry<Row>,
 ): Promise<Paged<Row>> {
   // The empty transaction waits until this member has all earlier writes.
@@ -88,7 +88,7 @@ export async function listRows<Row>(
 /** Walks over the names in slices, and keeps only those of the page. */
 function namesOf(
   { filter, after }: NamesRequest,
-  context: CallContext,
+  context: PageCallContext,
   { prefix, nameIn, homeOf }: Pick<Registry<unknown>, 'prefix' | 'nameIn' | 'homeOf'>,
 ): Promise<Paged<string>> {
   const matches = matcherOf(filter);

@@ -8,7 +8,7 @@ import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { NO_VERSION } from '@quorate/store/keyspace/versions';
 import type { Affected, WorkProblems } from '@quorate/ui/protocol/work';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';
 import { showSchedule } from './schedules.js';
 import { inSlices } from './slices.js';
@@ -31,7 +31,7 @@ class Tally implements Affected {
 }
 
 /** Visits the readable keys below a prefix. Returns whether keys remain. */
-function visitKeys(context: CallContext, prefix: string, visit: (key: Buffer) => void): Promise<boolean> {
+function visitKeys(context: PageCallContext, prefix: string, visit: (key: Buffer) => void): Promise<boolean> {
   return inSlices(context, function* (view) {
     const keys = view.walk(view.shown([prefixInterval(prefix)]), view.revision);
     for (let left = KEYS_MAX, key = keys.key; key !== undefined && left > 0; left--, keys.next(), key = keys.key) {
@@ -43,13 +43,13 @@ function visitKeys(context: CallContext, prefix: string, visit: (key: Buffer) =>
   });
 }
 
-function countBelow({ door }: CallContext, prefix: string): number {
+function countBelow({ door }: PageCallContext, prefix: string): number {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
   const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
   return result.kind === 'range' ? result.count : 0;
 }
 
-async function failedJobsOf(context: CallContext): Promise<Omit<WorkProblems, 'schedules'>> {
+async function failedJobsOf(context: PageCallContext): Promise<Omit<WorkProblems, 'schedules'>> {
   const queues = new Tally();
   let failedJobs = 0;
   queues.isMore = await visitKeys(context, QUEUES, (key) => {
@@ -64,7 +64,7 @@ async function failedJobsOf(context: CallContext): Promise<Omit<WorkProblems, 's
   return { failedJobs, queues };
 }
 
-async function missedRunsOf(context: CallContext): Promise<Affected> {
+async function missedRunsOf(context: PageCallContext): Promise<Affected> {
   const schedules = new Tally();
   const deserted: string[] = [];
   const isCut = await visitKeys(context, SCHEDULES, (key) => {
@@ -83,7 +83,7 @@ async function missedRunsOf(context: CallContext): Promise<Affected> {
   return schedules;
 }
 
-export async function findProblems(context: CallContext): Promise<WorkProblems> {
+export async function findProblems(context: PageCallContext): Promise<WorkProblems> {
   // The empty transaction waits until this member has all earlier writes.
   await context.store.txn().commit({ signal: context.signal });
   return { ...(await failedJobsOf(context)), schedules: await missedRunsOf(context) };

@@ -6,8 +6,8 @@ import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recip
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import { windowOf } from '@quorate/api/recipes/queue/windows';
-import type { Job, JsonText, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
-import type { CallContext } from '../common/call.js';
+import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
+import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
 import { boundedStore, unlessBad } from './bounded-store.js';
 import { timesOf } from './leases.js';
@@ -55,7 +55,7 @@ function badRowOf(name: string, problem: string): QueueRow {
   return { name, running: 0, waiting: 0, delayed: 0, failed: 0, workers: 0, paused: false, problem };
 }
 
-export function listQueues(request: NamesRequest, context: CallContext): Promise<Paged<QueueRow>> {
+export function listQueues(request: NamesRequest, context: PageCallContext): Promise<Paged<QueueRow>> {
   const store = boundedStore(context, READ_BYTES_MAX);
   return listRows(request, context, {
     prefix: PREFIX,
@@ -67,7 +67,7 @@ export function listQueues(request: NamesRequest, context: CallContext): Promise
   });
 }
 
-export async function showQueue({ name }: RequestOf<'queue'>, context: CallContext): Promise<ResponseOf<'queue'>> {
+export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallContext): Promise<ResponseOf<'queue'>> {
   const { signal } = context;
   const { revision } = context.door.header;
   const queue = await rowOf(name, boundedStore(context, READ_BYTES_MAX), signal);
@@ -102,11 +102,11 @@ async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSig
   return { ...job, ...measured(value), result: typeof result === 'string' ? measured(result) : undefined };
 }
 
-function measured(json: string): JsonText {
+function measured(json: string): JobText {
   return { json, bytes: Buffer.byteLength(json) };
 }
 
-function previewOf({ json, bytes }: JsonText): JsonText {
+function previewOf({ json, bytes }: JobText): JobText {
   return { json: clipped(json, PREVIEW_CHARS), bytes };
 }
 
@@ -140,7 +140,7 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
   return { order: 'id', ids, after: (count) => (count < ids.length ? `>${ids[count - 1]}` : last && `>${last}`) };
 }
 
-export async function listJobs(request: RequestOf<'jobs'>, context: CallContext): Promise<ResponseOf<'jobs'>> {
+export async function listJobs(request: RequestOf<'jobs'>, context: PageCallContext): Promise<ResponseOf<'jobs'>> {
   const { signal } = context;
   const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(request.queue)];
   const { order, ids, after } = await candidatesOf(request, store, signal);
@@ -171,7 +171,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: CallContext)
   return { rows, order, next: after(read) };
 }
 
-export async function showJob({ queue, id }: RequestOf<'job'>, context: CallContext): Promise<ResponseOf<'job'>> {
+export async function showJob({ queue, id }: RequestOf<'job'>, context: PageCallContext): Promise<ResponseOf<'job'>> {
   const { store, signal } = context;
   const job = await jobOf(store, new QueueKeys(queue), id, signal);
   if (job?.state !== 'running') return { job };
@@ -182,7 +182,7 @@ export async function showJob({ queue, id }: RequestOf<'job'>, context: CallCont
 /** `json` is the parsed value. */
 type NewJob = Omit<RequestOf<'job/add'>, 'json'> & { readonly json: unknown };
 
-export async function addJob(request: NewJob, { store, signal }: CallContext): Promise<ResponseOf<'job/add'>> {
+export async function addJob(request: NewJob, { store, signal }: PageCallContext): Promise<ResponseOf<'job/add'>> {
   const { queue, json, id, group, delayMs = 0, priority = 0 } = request;
   const names = { ...(id !== undefined && { id }), ...(group !== undefined && { group }) };
   const job = await store.queue(queue).add(json, { ...names, delayMs, priority, signal });
@@ -192,7 +192,10 @@ export async function addJob(request: NewJob, { store, signal }: CallContext): P
 
 const STATE_FOR = { retry: 'failed ', promote: 'delayed ', remove: '' } as const;
 
-export async function changeJob({ queue, id, change }: RequestOf<'job/change'>, context: CallContext): Promise<void> {
+export async function changeJob(
+  { queue, id, change }: RequestOf<'job/change'>,
+  context: PageCallContext,
+): Promise<void> {
   const { store, signal } = context;
   const isChanged = await store.queue(queue)[change](id, { signal });
   if (!isChanged) throw notFound(`the queue has no ${STATE_FOR[change]}job with this id any more`);
@@ -207,7 +210,7 @@ const CHANGING_MS = 1_000;
 /** Goes by the ids, so that the work ends even if the retried jobs fail again at once. */
 export async function changeFailed(
   request: RequestOf<'jobs/change-failed'>,
-  context: CallContext,
+  context: PageCallContext,
 ): Promise<ResponseOf<'jobs/change-failed'>> {
   const { store, signal } = context;
   const reader = boundedStore(context, READ_BYTES_MAX);

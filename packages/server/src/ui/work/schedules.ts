@@ -1,7 +1,7 @@
 /** Reads and changes schedules. */
 import { keysOf, nameIn, PREFIX } from '@quorate/api/recipes/schedule/state';
 import type { NamesRequest, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';
 import { boundedStore, unlessBad } from './bounded-store.js';
 import { keyOf, listRows, mayRead } from './pages.js';
@@ -15,7 +15,7 @@ function badRowOf(name: string, problem: string): Schedule {
   return { name, paused: false, runs: [], processes: [], problem };
 }
 
-export function listSchedules(request: NamesRequest, context: CallContext): Promise<Paged<Schedule>> {
+export function listSchedules(request: NamesRequest, context: PageCallContext): Promise<Paged<Schedule>> {
   const { door, signal } = context;
   const store = boundedStore(context, SCHEDULE_BYTES_MAX);
   return listRows<Schedule>(request, context, {
@@ -39,14 +39,14 @@ export function listSchedules(request: NamesRequest, context: CallContext): Prom
   });
 }
 
-export function showSchedule(name: string, context: CallContext): Promise<Schedule | undefined> {
+export function showSchedule(name: string, context: PageCallContext): Promise<Schedule | undefined> {
   const status = boundedStore(context, SCHEDULE_BYTES_MAX).scheduled(name).status({ signal: context.signal });
   return unlessBad<Schedule | undefined>(status, (problem) => badRowOf(name, problem));
 }
 
 export async function changeSchedule(
   { name, change }: WorkCalls['schedule/change']['request'],
-  { store, signal }: CallContext,
+  { store, signal }: PageCallContext,
 ): Promise<void> {
   if ((await store.scheduled(name)[change]({ signal })) === false) {
     throw notFound('no process of release 0.5.0 or later has recorded a schedule of this name');

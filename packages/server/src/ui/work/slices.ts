@@ -1,12 +1,12 @@
 /** Runs a walk over leases or keys in slices, so that other requests run in between. */
 import { slicedWork } from '@quorate/replica/serving';
 import type { BrowseView, Sliced } from '@quorate/store/browse/view';
-import type { CallContext } from '../common/call.js';
+import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 
 /** Runs `walk` until it returns. The view gives every lease and key, so `walk` must judge each one that it reveals. */
 export async function inSlices<Result>(
-  context: CallContext,
+  context: PageCallContext,
   walk: (view: BrowseView) => Sliced<Result>,
 ): Promise<Result> {
   const view = context.door.store().browse();

@@ -3,17 +3,17 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import type { StateSnapshot } from '@quorate/replica';
-import { guard, PASSWORD, type Tokens } from '@quorate/testkit/servers/guarded-server';
+import { guard, PASSWORD, type TokensByCaller } from '@quorate/testkit/servers/guarded-server';
 import { LEASE, LOCK_LEASE } from '@quorate/testkit/servers/permission-table';
 import {
   bytes,
   Conversation,
   call,
   doorWith,
-  type EtcdOptions,
   JsonStream,
   type RunningEtcd,
   runEtcd,
+  type TestEtcdOptions,
   Watching,
 } from '@quorate/testkit/servers/server';
 
@@ -23,7 +23,7 @@ const KV = SERVICES['etcdserverpb.KV'];
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
 const TOKEN_TTL_MS = 60 * 60_000;
 
-async function start(t: TestContext, options?: EtcdOptions): Promise<readonly [RunningEtcd, Tokens]> {
+async function start(t: TestContext, options?: TestEtcdOptions): Promise<readonly [RunningEtcd, TokensByCaller]> {
   const server = await runEtcd(t, options);
   return [server, await guard(server)];
 }

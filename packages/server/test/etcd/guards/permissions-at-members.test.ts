@@ -11,7 +11,14 @@ import { SERVICES } from '@quorate/proto';
 import { directDoor, type Member, type OpenOptions, open, restore } from '@quorate/replica';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { Doors } from '@quorate/testkit/servers/entrances';
-import { CHEAP_HASH, doorsOf, guard, logIn, PASSWORD, type Tokens } from '@quorate/testkit/servers/guarded-server';
+import {
+  CHEAP_HASH,
+  doorsOf,
+  guard,
+  logIn,
+  PASSWORD,
+  type TokensByCaller,
+} from '@quorate/testkit/servers/guarded-server';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 import { createLog, parseConfig, type RunningServer } from '../../../src/index.js';
 import { startServer } from '../../../src/run/serve.js';
@@ -114,7 +121,7 @@ describe('the permission table', () => {
   let third: RunningServer;
   let thirdPeer: NonNullable<OpenOptions['peer']>;
   let valve: Valve;
-  let tokens: Tokens;
+  let tokens: TokensByCaller;
 
   async function serve(name: string, options: Partial<OpenOptions>): Promise<RunningServer> {
     const flags = {

@@ -6,10 +6,10 @@ import { type RangeWalk, rangeOf, type Store, unreadRange } from '@quorate/store
 import {
   bytes,
   call,
-  type EtcdOptions,
   postJson,
   type RunningEtcd,
   runEtcd,
+  type TestEtcdOptions,
   WRITES_AT_ONCE,
 } from '@quorate/testkit/servers/server';
 import { SortedLists } from '../../../src/etcd/common/sorted-lists.js';
@@ -41,7 +41,7 @@ const TRANSACTION: MessageInit<TxnRequest> = {
   ],
 };
 
-async function filled(t: TestContext, options: EtcdOptions = {}): Promise<RunningEtcd> {
+async function filled(t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> {
   const server = await runEtcd(t, options);
   const { kv } = server.member;
   await Promise.all(Array.from({ length: KEYS }, (_, at) => kv.put(`k${String(at).padStart(5, '0')}`, `${at}`)));

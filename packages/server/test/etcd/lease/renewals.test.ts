@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Result } from '@quorate/replica/internal';
 import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
-import type { Moment } from '../../../src/etcd/common/logged-renewals.js';
+import type { ClockReadings } from '../../../src/etcd/common/logged-renewals.js';
 import type { EtcdOwner } from '../../../src/etcd/common/owner.js';
 import { Renewals } from '../../../src/etcd/lease/renewals.js';
 
@@ -20,7 +20,7 @@ class Member {
   deadlineMs = 0;
   isLeader = true;
   clusterVersion = 3;
-  moment: Moment = { monotonicMs: 0, wallMs: 0 };
+  moment: ClockReadings = { monotonicMs: 0, wallMs: 0 };
   readonly #renewals: Renewals;
 
   constructor() {

@@ -1,7 +1,7 @@
 /** Starts Quorate members with TLS and users, for testing third-party clients. */
 import type { TestContext } from 'node:test';
 import { Client, type ClientStore, connect } from '@quorate/client';
-import { type EtcdFlags, EtcdServers, type Issued, QUORATE_ETCD, TestCa } from '@quorate/testkit';
+import { type EtcdFlags, EtcdServers, type IssuedFiles, QUORATE_ETCD, TestCa } from '@quorate/testkit';
 
 /** Set the environment variable ETCD to the path of an etcd binary to run the same tests against etcd. */
 const { ETCD = '' } = process.env;
@@ -16,9 +16,9 @@ export interface Guarded {
   /** URL of a member that also asks for a client certificate. The certificate's common name identifies the user. */
   readonly byCertificate: string;
   /** Certificate of a user who may read and write the keys under `jobs/`. */
-  readonly worker: Issued;
+  readonly worker: IssuedFiles;
   /** Certificate of a user who may only read the keys under `jobs/`. */
-  readonly viewer: Issued;
+  readonly viewer: IssuedFiles;
   /** A client store with full permissions, connected to the member at `byCertificate`. */
   readonly store: ClientStore;
 }

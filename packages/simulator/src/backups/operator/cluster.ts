@@ -22,7 +22,7 @@ import { require } from '../../checks/violation.js';
 import type { EventLog } from '../../world/event-log.js';
 import { MemberLoop } from '../../world/member-loop.js';
 import type { SeededRandom } from '../../world/random.js';
-import type { Schedule } from '../../world/schedule.js';
+import type { EventQueue } from '../../world/schedule.js';
 import type { FaultyBucket } from '../bucket.js';
 import { type Model, valueOf } from './model.js';
 
@@ -49,7 +49,7 @@ const OPTIONS = {
 
 /** The things that all clusters of a run share. */
 export interface Site {
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly bucket: FaultyBucket;
@@ -59,23 +59,23 @@ export interface Site {
   isAwake: boolean;
 }
 
-export interface Origin {
+export interface ClusterOrigin {
   readonly name: string;
   readonly clusterId: number;
   readonly model: Model;
   readonly keys: readonly BackupKey[];
   /** The cluster that this one was copied or restored from. */
-  readonly source?: Cluster | undefined;
+  readonly source?: OperatedCluster | undefined;
   readonly isCopy?: boolean;
 }
 
-export class Cluster {
-  readonly origin: Origin;
+export class OperatedCluster {
+  readonly origin: ClusterOrigin;
   readonly name: string;
   readonly model: Model;
   readonly begunMs: number;
   readonly network: MemoryNetwork;
-  readonly members: readonly Member[];
+  readonly members: readonly OperatedMember[];
   /** The timelines that the cluster has had. */
   readonly timelines: Set<string> = new Set();
   /** The key file that a member reads at its next start. */
@@ -84,7 +84,7 @@ export class Cluster {
   isWanted = true;
   readonly #site: Site;
 
-  constructor(site: Site, origin: Origin, disks: readonly MemoryDisk[]) {
+  constructor(site: Site, origin: ClusterOrigin, disks: readonly MemoryDisk[]) {
     this.#site = site;
     this.origin = origin;
     this.name = origin.name;
@@ -92,15 +92,15 @@ export class Cluster {
     this.keys = origin.keys;
     this.begunMs = site.dateMs;
     this.network = new MemoryNetwork({ schedule: site.schedule.after, random: site.random.stream('network') });
-    this.members = disks.map((disk, at) => new Member(site, this, at + 1, disk));
+    this.members = disks.map((disk, at) => new OperatedMember(site, this, at + 1, disk));
   }
 
   /** Writes `saved` into the data directories of a new cluster, as a restore does, and starts its members. */
-  static found(site: Site, origin: Origin, size: number, saved: StateMachine): Cluster {
+  static found(site: Site, origin: ClusterOrigin, size: number, saved: StateMachine): OperatedCluster {
     const { schedule, random } = site;
     const options = { schedule: schedule.after, random: random.stream('disks'), latencyMs: () => 1 };
     const disks = Array.from({ length: size }, () => new MemoryDisk(options));
-    const cluster = new Cluster(site, origin, disks);
+    const cluster = new OperatedCluster(site, origin, disks);
     const rest = { clientAddress: '', instance: 'x', promoteWhenCaughtUp: false };
     const records = cluster.members.map(({ id, name, address }) => ({ ...rest, id, name, peerAddress: address }));
     const state = restoredState(nodePlatform, saved, records, 0);
@@ -112,12 +112,12 @@ export class Cluster {
     return cluster;
   }
 
-  get leader(): Member | undefined {
+  get leader(): OperatedMember | undefined {
     return this.members.find(({ process }) => process?.driver?.replica.raft.role === 'leader');
   }
 
   /** This cluster, its source, and so on. */
-  get line(): Cluster[] {
+  get line(): OperatedCluster[] {
     return [this, ...(this.origin.source?.line ?? [])];
   }
 
@@ -134,16 +134,16 @@ interface Process {
   backup?: ContinuousBackup;
 }
 
-export class Member {
+export class OperatedMember {
   readonly id: number;
   readonly name: string;
   readonly address: string;
   disk: MemoryDisk;
   process: Process | undefined;
   readonly #site: Site;
-  readonly #cluster: Cluster;
+  readonly #cluster: OperatedCluster;
 
-  constructor(site: Site, cluster: Cluster, id: number, disk: MemoryDisk) {
+  constructor(site: Site, cluster: OperatedCluster, id: number, disk: MemoryDisk) {
     this.#site = site;
     this.#cluster = cluster;
     this.id = id;

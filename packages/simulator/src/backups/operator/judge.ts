@@ -10,17 +10,17 @@
 import {
   Archive,
   ArchiveError,
+  type ArchiveReadOptions,
   type BackupKey,
   type Catalog,
   MemoryBucket,
-  type ReadOptions,
   readCatalog,
   type Target,
 } from '@quorate/archive';
 import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/backups';
 import { require } from '../../checks/violation.js';
-import type { Cluster, Site } from './cluster.js';
-import { contentOf, type Version } from './model.js';
+import type { OperatedCluster, Site } from './cluster.js';
+import { contentOf, type ModelState } from './model.js';
 
 const STAYS = 'stays restorable';
 const RIGHT = 'right state';
@@ -28,9 +28,9 @@ const RIGHT = 'right state';
 const FORKS_MAX = 3;
 
 interface Report {
-  readonly cluster: Cluster;
+  readonly cluster: OperatedCluster;
   readonly timeline: string;
-  readonly version: Version;
+  readonly version: ModelState;
   readonly dateMs: number;
 }
 
@@ -40,21 +40,21 @@ interface View {
   readonly catalog: Catalog;
 }
 
-export class Judge {
+export class RestoreJudge {
   /** Number of restores and undos by outcome, and of reported revisions that were restored again later. */
   readonly counts: { given: number; refused: number; kept: number } = { given: 0, refused: 0, kept: 0 };
   /** Every key that the operator has ever made. */
   readonly keys: BackupKey[] = [];
   readonly #site: Site;
-  readonly #clusters: readonly Cluster[];
+  readonly #clusters: readonly OperatedCluster[];
   #reports: Report[] = [];
-  readonly #firstReportMs = new Map<Cluster, number>();
+  readonly #firstReportMs = new Map<OperatedCluster, number>();
   /** True once files have vanished under the members. A leader learns of that only by its next bucket check. */
   #isDisturbed = false;
   /** True once the operator has destroyed the only evidence that nobody chose a timeline. */
   #isNoteLost = false;
 
-  constructor(site: Site, clusters: readonly Cluster[]) {
+  constructor(site: Site, clusters: readonly OperatedCluster[]) {
     this.#site = site;
     this.#clusters = clusters;
   }
@@ -73,7 +73,7 @@ export class Judge {
   }
 
   /** Notes the revision that the leader's status reports as uploaded. `isSettled` says that it has had time for a bucket check. */
-  async listen(cluster: Cluster, isSettled: boolean = false): Promise<void> {
+  async listen(cluster: OperatedCluster, isSettled: boolean = false): Promise<void> {
     const { backup, driver } = cluster.leader?.process ?? {};
     const { state, problem = '', pendingMs, timeline } = backup?.status() ?? {};
     const isStuck = problem.startsWith('a bug') || (isSettled && state === 'failing');
@@ -100,7 +100,7 @@ export class Judge {
   }
 
   /** Restores as `quorate backup restore` does, and returns the result with the cluster that had that state. */
-  async restore(target: Target): Promise<{ readonly rebuilt: Rebuilt; readonly source: Cluster } | undefined> {
+  async restore(target: Target): Promise<{ readonly rebuilt: Rebuilt; readonly source: OperatedCluster } | undefined> {
     const rebuilt = await tried(await this.view(), target, {});
     if (!this.#isGiven(`restore ${JSON.stringify(target)}`, rebuilt)) return undefined;
     const content = contentOf(rebuilt.state.store);
@@ -115,7 +115,7 @@ export class Judge {
   }
 
   /** Chooses the state that `quorate undo` goes back to, once the history lacks it (cli/src/undo/from-backup.ts). */
-  async undo(cluster: Cluster, target: Exclude<Target, { kind: 'latest' }>): Promise<void> {
+  async undo(cluster: OperatedCluster, target: Exclude<Target, { kind: 'latest' }>): Promise<void> {
     const uploaded = cluster.leader?.process?.backup?.status();
     const timeline = uploaded?.timeline;
     if (timeline === undefined) return;
@@ -140,9 +140,9 @@ export class Judge {
   }
 
   /** A restored cluster replaces the writes that others had made when its backup began. */
-  #requireNewest(writers: readonly Cluster[], revision: number): void {
+  #requireNewest(writers: readonly OperatedCluster[], revision: number): void {
     for (const { cluster, version, dateMs } of this.#reports) {
-      const isCovered = (writer: Cluster): boolean =>
+      const isCovered = (writer: OperatedCluster): boolean =>
         writer.model.versions.some((one) => one.content === version.content && one.revision <= revision) ||
         writer.line.some((one) => {
           const isRestored = one.origin.source !== undefined && one.origin.isCopy !== true;
@@ -175,7 +175,7 @@ export class Judge {
       const fulls = view.catalog.timelines.find(({ id }) => id === timeline)?.fulls ?? [];
       // Two clusters may each have put a full into the timeline before either has noticed the other.
       const isShared = this.#clusters.filter(({ timelines }) => timelines.has(timeline)).length > 1;
-      const choices: ReadOptions[] = [
+      const choices: ArchiveReadOptions[] = [
         { timeline },
         ...(isShared ? fulls : []).map(({ name, writer }) => ({ timeline, full: name, writers: [writer] })),
       ];
@@ -196,7 +196,7 @@ export class Judge {
   }
 }
 
-function isStateAt({ model }: Cluster, target: Exclude<Target, { kind: 'latest' }>, content: string): boolean {
+function isStateAt({ model }: OperatedCluster, target: Exclude<Target, { kind: 'latest' }>, content: string): boolean {
   const versions =
     target.kind === 'time' ? model.at(target.timeMs) : model.versions.filter((one) => one.revision === target.revision);
   return versions.some((version) => version.content === content);

@@ -2,7 +2,7 @@
 import { rangeOf, type Store } from '@quorate/store';
 import { require } from '../../checks/violation.js';
 
-export interface Version {
+export interface ModelState {
   readonly revision: number;
   /** All keys and values, as contentOf() shows them. No two writes give the same content. */
   readonly content: string;
@@ -33,14 +33,14 @@ export function valueOf(cluster: string, sentMs: number): Uint8Array {
 }
 
 export class Model {
-  readonly versions: Version[];
+  readonly versions: ModelState[];
 
-  constructor(versions: readonly Version[]) {
+  constructor(versions: readonly ModelState[]) {
     this.versions = [...versions];
   }
 
-  get latest(): Version {
-    return this.versions.at(-1) as Version;
+  get latest(): ModelState {
+    return this.versions.at(-1) as ModelState;
   }
 
   /** Takes the order of the writes from a member, because a client that has lost its response does not know it. */
@@ -61,7 +61,7 @@ export class Model {
   }
 
   /** Returns the versions that may have been current at a date. There are several while a write is under way. */
-  at(dateMs: number): Version[] {
+  at(dateMs: number): ModelState[] {
     const { versions } = this;
     return versions.filter(({ sentMs }, at) => sentMs <= dateMs && (versions[at + 1]?.appliedMs ?? Infinity) >= dateMs);
   }

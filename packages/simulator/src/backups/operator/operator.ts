@@ -3,8 +3,8 @@ import { ArchiveError, BackupKey, deleteTimeline, planPrune, type Target } from 
 import { branchingDirectory, renew } from '@quorate/replica/backups';
 import { nodePlatform, StateMachine } from '@quorate/replica/internal';
 import type { Stream } from '../../world/random.js';
-import { Cluster, type Site } from './cluster.js';
-import { Judge } from './judge.js';
+import { OperatedCluster, type Site } from './cluster.js';
+import { RestoreJudge } from './judge.js';
 import { contentOf, Model } from './model.js';
 
 export const ACTS = ['crash', 'restart', 'copy', 'restore', 'empty', 'unmount', 'key', 'prune'] as const;
@@ -14,8 +14,8 @@ const CLUSTERS_MAX = 4;
 const SECOND_MS = 1_000;
 
 export class Operator {
-  readonly clusters: Cluster[] = [];
-  readonly judge: Judge;
+  readonly clusters: OperatedCluster[] = [];
+  readonly judge: RestoreJudge;
   /** Number of timelines that prune has deleted. */
   pruned = 0;
   readonly #site: Site;
@@ -26,7 +26,7 @@ export class Operator {
   constructor(site: Site) {
     this.#site = site;
     this.#random = site.random.stream('operator');
-    this.judge = new Judge(site, this.clusters);
+    this.judge = new RestoreJudge(site, this.clusters);
     const keys = this.#random.chance(0.5) ? [this.#newKey()] : [];
     this.#found(new StateMachine(nodePlatform), keys, undefined);
   }
@@ -35,7 +35,7 @@ export class Operator {
     return this.#hidden === undefined;
   }
 
-  get running(): Cluster[] {
+  get running(): OperatedCluster[] {
     return this.clusters.filter(({ isWanted }) => isWanted);
   }
 
@@ -65,7 +65,7 @@ export class Operator {
     else await this.judge.undo(cluster, target);
   }
 
-  #drawTarget({ model }: Cluster): Target {
+  #drawTarget({ model }: OperatedCluster): Target {
     const { dateMs, limits, schedule } = this.#site;
     const pastMs = dateMs - this.#random.between(0, Math.min(schedule.nowMs - SECOND_MS, limits.keepMs));
     const timeMs = Math.floor(pastMs / SECOND_MS) * SECOND_MS;
@@ -74,7 +74,7 @@ export class Operator {
     return this.#random.pick<Target>([{ kind: 'latest' }, { kind: 'revision', revision }, byTime, byTime]);
   }
 
-  #restart(cluster: Cluster, how: 'kill' | 'stop'): void {
+  #restart(cluster: OperatedCluster, how: 'kill' | 'stop'): void {
     const members = this.#random.chance(0.3) ? cluster.members : [cluster.leader ?? this.#random.pick(cluster.members)];
     for (const member of members) {
       // A member that is still being restored has no process yet.
@@ -85,21 +85,21 @@ export class Operator {
   }
 
   /** Copies the data directories now, and starts the copies later: beside the original, or in its place. */
-  #copy(source: Cluster): void {
+  #copy(source: OperatedCluster): void {
     if (source.leader === undefined) return;
     const disks = source.members.map(({ disk }) => disk.copy());
     const model = new Model(source.model.versions);
     this.#site.schedule.after(this.#random.between(0, 8_000), () => {
       if (this.clusters.length === CLUSTERS_MAX) return;
       const origin = { ...source.origin, name: this.#nextName, model, keys: source.keys, source, isCopy: true };
-      const copy = new Cluster(this.#site, origin, disks);
+      const copy = new OperatedCluster(this.#site, origin, disks);
       this.#note(`starts ${copy.name} from an old copy of ${source.name}`);
       for (const member of copy.members) member.start();
       this.#add(copy, source);
     });
   }
 
-  async #restore(cluster: Cluster): Promise<void> {
+  async #restore(cluster: OperatedCluster): Promise<void> {
     if (this.clusters.length === CLUSTERS_MAX) return;
     const restored = await this.judge.restore(this.#drawTarget(cluster));
     if (restored === undefined) return;
@@ -110,7 +110,7 @@ export class Operator {
     this.#found(new StateMachine(nodePlatform, store, branchingDirectory(rebuilt), position), keys, source);
   }
 
-  #found(state: StateMachine, keys: readonly BackupKey[], source: Cluster | undefined): void {
+  #found(state: StateMachine, keys: readonly BackupKey[], source: OperatedCluster | undefined): void {
     const { dateMs } = this.#site;
     const { store } = state;
     const model = new Model([
@@ -118,11 +118,11 @@ export class Operator {
     ]);
     const origin = { name: this.#nextName, clusterId: 100 + this.clusters.length, model, keys, source };
     this.#note(`founds ${origin.name}`);
-    this.#add(Cluster.found(this.#site, origin, this.#random.pick([1, 1, 3]), state), source);
+    this.#add(OperatedCluster.found(this.#site, origin, this.#random.pick([1, 1, 3]), state), source);
   }
 
   /** The operator shuts the former cluster down at once, later, or never. The new one may also have been only a trial. */
-  #add(cluster: Cluster, source: Cluster | undefined): void {
+  #add(cluster: OperatedCluster, source: OperatedCluster | undefined): void {
     this.clusters.push(cluster);
     if (source === undefined) return;
     const [ended, afterMs] = this.#random.pick([
@@ -161,7 +161,7 @@ export class Operator {
   }
 
   /** Adds a key as the manual says, replaces the key file, or loses the setting. */
-  #changeKey(cluster: Cluster): void {
+  #changeKey(cluster: OperatedCluster): void {
     const kept = this.#random.chance(0.5) ? cluster.keys : [];
     cluster.keys = this.#random.chance(0.15) ? [] : [this.#newKey(), ...kept];
     this.#note(`gives ${cluster.name} the keys [${cluster.keys.map(({ id }) => id).join()}]`);

@@ -8,10 +8,10 @@ import { require } from '../../checks/violation.js';
 import { failureOf, type RunResult } from '../../swarm/run.js';
 import { EventLog } from '../../world/event-log.js';
 import { SeededRandom, type Stream } from '../../world/random.js';
-import { Schedule } from '../../world/schedule.js';
+import { EventQueue } from '../../world/schedule.js';
 import { FaultyBucket } from '../bucket.js';
 import type { Site } from './cluster.js';
-import type { Judge } from './judge.js';
+import type { RestoreJudge } from './judge.js';
 import { ACTS, type Act, Operator } from './operator.js';
 
 const START_DATE_MS = Date.UTC(2030, 0, 1);
@@ -26,7 +26,7 @@ const ACT_CHANCES: Partial<Record<Act, number>> = { empty: 0.15, unmount: 0.25, 
 const KEYS = ['a', 'b', 'c', 'd'] as const;
 
 export interface OperatorRunResult extends Pick<RunResult, 'failure' | 'lines' | 'hash'> {
-  readonly counts: Judge['counts'] & { readonly pruned: number };
+  readonly counts: RestoreJudge['counts'] & { readonly pruned: number };
 }
 
 export async function runOperator(seed: number, linesMax: number = 0): Promise<OperatorRunResult> {
@@ -57,7 +57,7 @@ function drawLimits(random: Stream): UploadLimits {
 }
 
 class OperatorRun implements Site {
-  readonly schedule = new Schedule();
+  readonly schedule = new EventQueue();
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly bucket: FaultyBucket;

@@ -7,7 +7,7 @@ import { onAbort } from '@quorate/api/common/signals';
 import { dispatchHere } from '@quorate/api/recipes/queue/dispatch/dispatcher';
 import type { Applicant } from '@quorate/api/store/backend';
 import type { TestStore } from '@quorate/replica/test-store';
-import type { Setting } from '../crew.js';
+import type { ProgramEnvironment } from '../crew.js';
 
 /** Mean milliseconds between two faults of the hosts and streams. */
 const FAULT_MS = 400;
@@ -20,14 +20,14 @@ interface Host {
   readonly streams: Set<AbortController>;
 }
 
-export class Dispatchers {
-  readonly #setting: Setting;
+export class SimulatedDispatchers {
+  readonly #setting: ProgramEnvironment;
   readonly #hosts: readonly Host[];
   readonly #delayMsMax: number;
   /** Fraction of the workers that have a dispatcher of their own. */
   readonly #ownChance: number;
 
-  constructor(setting: Setting) {
+  constructor(setting: ProgramEnvironment) {
     this.#setting = setting;
     this.#delayMsMax = setting.pick([1, 10, 100]);
     // Many runs have a single dispatcher, because a second one would offer the jobs that the first has overlooked.

@@ -3,9 +3,9 @@ import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions
 import { pause } from '@quorate/api/common/clock';
 import { persist } from '@quorate/api/recipes/retry';
 import { require } from '../../checks/violation.js';
-import type { Crew, Setting } from '../crew.js';
+import type { Crew, ProgramEnvironment } from '../crew.js';
 import { Holders } from '../judges.js';
-import { Dispatchers } from './dispatchers.js';
+import { SimulatedDispatchers } from './dispatchers.js';
 import { EFFECTS, KEYS, Ledger } from './ledger.js';
 import { Troubles } from './troubles.js';
 
@@ -26,18 +26,18 @@ interface Task {
   readonly hasEffect: boolean;
 }
 
-export function queue(setting: Setting): Crew {
+export function queue(setting: ProgramEnvironment): Crew {
   return new Fleet(setting);
 }
 
 class Fleet implements Crew {
   readonly processes = WORKERS;
   readonly judge: Ledger['judge'] = (state) => this.#ledger.judge(state);
-  readonly #setting: Setting;
+  readonly #setting: ProgramEnvironment;
   readonly #options: QueueOptions<Task>;
   readonly #groups: readonly (string | undefined)[];
   readonly #ledger: Ledger;
-  readonly #dispatchers: Dispatchers;
+  readonly #dispatchers: SimulatedDispatchers;
   readonly #troubles = new Map<string, Troubles>();
   readonly #holders = new Map<string, Holders>();
   /** The functions that stop the running workers, by their processes' names. */
@@ -46,7 +46,7 @@ class Fleet implements Crew {
   #producers = PRODUCERS;
   #isDone = false;
 
-  constructor(setting: Setting) {
+  constructor(setting: ProgramEnvironment) {
     const { pick, nowMs, fail } = setting;
     const limit = pick([{}, {}, { rateLimit: { count: 3, perMs: 200 } }, { rateLimit: { count: 8, perMs: 1_000 } }]);
     const rules = { attempts: pick([2, 3, 5]), ...limit };
@@ -56,7 +56,7 @@ class Fleet implements Crew {
     this.#options = { ...rules, retryAfterMs: pick([0, 300]), ...pick([{}, { keepDoneMs: 3_600_000 }]) };
     this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
     this.#ledger = new Ledger({ ...rules, nowMs, mayHaveCrashed });
-    this.#dispatchers = new Dispatchers(setting);
+    this.#dispatchers = new SimulatedDispatchers(setting);
     setting.follow((events, keyTimeMs) => this.#ledger.see(events, keyTimeMs));
     for (let i = 0; i < PRODUCERS; i += 1) this.#produce(setting.spawn()).catch(fail);
     this.#operate(setting.spawn()).catch(fail);

@@ -2,11 +2,11 @@
 import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
 import { SeededRandom, type Stream } from '../../world/random.js';
 import type { Scenario } from '../../world/scenario.js';
-import type { Pace } from '../crew.js';
+import type { FaultPace } from '../crew.js';
 
 const MiB = 1024 * 1024;
 
-export const FLEET_PACE: Pace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
+export const FLEET_PACE: FaultPace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
 
 /** Returns a cluster that changes its leader often and is otherwise cheap to simulate, so that a run's CPU time goes to the workers. */
 export function forFleet(random: Stream, drawn: Scenario): Scenario {

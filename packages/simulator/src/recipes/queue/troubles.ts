@@ -4,7 +4,7 @@
  */
 import { Store, StoreError } from '@quorate/api';
 import { onAbort } from '@quorate/api/common/signals';
-import type { Setting } from '../crew.js';
+import type { ProgramEnvironment } from '../crew.js';
 
 /** Milliseconds from which a call counts as a trouble. */
 const SLOW_MS = 500;
@@ -12,14 +12,14 @@ const SLOW_MS = 500;
 const REPEAT_MS = 100;
 
 export class Troubles {
-  readonly #setting: Setting;
+  readonly #setting: ProgramEnvironment;
   readonly #pending = new Set<{ readonly begunMs: number }>();
   /** The times at which calls have failed. */
   readonly #failures: number[] = [];
   /** Time at which the last trouble ends. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
-  constructor(setting: Setting, store: Store) {
+  constructor(setting: ProgramEnvironment, store: Store) {
     this.#setting = setting;
     const backend = Store.backendOf(store);
     const { leases } = backend;

@@ -13,7 +13,7 @@ import {
   SYSTEM,
 } from '@quorate/store';
 import { AUTH_KEYS } from '../../checks/auth-model.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
@@ -48,7 +48,7 @@ const FIRST_CHANGES: readonly AuthChange[] = [
 abstract class Person {
   readonly random: Stream;
   readonly #world: World;
-  #member: Member | undefined;
+  #member: SimulatedMember | undefined;
   #isStopped = false;
   #request = 0;
   isIdle = true;
@@ -145,7 +145,7 @@ export class Administrator extends Person {
 /**
  * A client that writes as a random user or anonymously. As in production, the receiving member checks the user's permissions before proposing the command.
  */
-export class Writer extends Person {
+export class AuthWriter extends Person {
   readonly #number: number;
   #writes = 0;
 

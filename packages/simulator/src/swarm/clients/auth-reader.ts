@@ -5,14 +5,14 @@
 import { behindOf, ClientGate, type Replica, type Result } from '@quorate/replica/internal';
 import { rangeOf } from '@quorate/store';
 import type { AuthModel } from '../../checks/auth-model.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import { ANONYMOUS_CHANCE, drawRange, USERS } from './auth-people.js';
 
 const SERIALIZABLE_CHANCE = 0.7;
 
-export class Reader {
+export class AuthReader {
   /** Number of reads that were answered, and of reads that arrived at a member which had not caught up. */
   readonly counts = { answered: 0, early: 0 };
   readonly #world: World;
@@ -42,7 +42,7 @@ export class Reader {
     this.#isStopped = true;
   }
 
-  #read(member: Member, replica: Replica): void {
+  #read(member: SimulatedMember, replica: Replica): void {
     const random = this.#random;
     const { claims } = this.#world.rules;
     const user = random.chance(ANONYMOUS_CHANCE) ? undefined : random.pick(USERS);
@@ -66,7 +66,7 @@ export class Reader {
   }
 }
 
-function gateOf(member: Member, replica: Replica): ClientGate {
+function gateOf(member: SimulatedMember, replica: Replica): ClientGate {
   return new ClientGate({
     get behind() {
       return behindOf(replica, member.memberId);

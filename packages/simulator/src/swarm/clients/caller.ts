@@ -21,7 +21,7 @@ import { type AppliedOnce, withoutFinal } from '../../checks/applied-once.js';
 import type { Oracle } from '../../checks/oracle.js';
 import type { Question } from '../../checks/questions.js';
 import { START_DATE_MS } from '../../world/devices/wrong-calendar.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
@@ -54,7 +54,7 @@ interface Call extends CallFacts {
   isOver: boolean;
 }
 
-export interface CallerOptions {
+export interface RetryingCallerOptions {
   readonly name: string;
   /** False for a client of etcd, which sends each write once. */
   readonly isNumbered: boolean;
@@ -62,18 +62,18 @@ export interface CallerOptions {
   readonly strayed: (command: Command) => void;
 }
 
-export class Caller {
+export class RetryingCaller {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #once: AppliedOnce;
   readonly #random: Stream;
-  readonly #strayed: CallerOptions['strayed'];
+  readonly #strayed: RetryingCallerOptions['strayed'];
   readonly #numbering: Numbering | undefined;
   readonly #errorMs: number;
   /** False until the store has accepted one of this caller's sessions. */
   #hasSucceeded = false;
 
-  constructor(world: World, { name, isNumbered, strayed }: CallerOptions) {
+  constructor(world: World, { name, isNumbered, strayed }: RetryingCallerOptions) {
     this.#world = world;
     this.#oracle = world.oracle as Oracle;
     this.#once = this.#oracle.once as AppliedOnce;
@@ -91,7 +91,7 @@ export class Caller {
   }
 
   /** Like send(), for a client that keeps no Question of its own. */
-  ask(member: Member, client: number, operation: Command['operation'], done: Done): () => void {
+  ask(member: SimulatedMember, client: number, operation: Command['operation'], done: Done): () => void {
     const { schedule } = this.#world;
     const question: Question = {
       client,
@@ -118,7 +118,7 @@ export class Caller {
   }
 
   /** Sends a write, at first to `member`. Returns the function that the client calls at its deadline. */
-  send(member: Member, question: Question, command: Command, done: Done): () => void {
+  send(member: SimulatedMember, question: Question, command: Command, done: Done): () => void {
     const write = command.operation.kind === 'lease-renew' ? undefined : this.#numbering?.begin();
     const call: Call = { ...A_WRITE, question, command, write, done, attempt: 0, isOver: false };
     this.#attempt(call, member);
@@ -132,7 +132,7 @@ export class Caller {
     if (result !== undefined) call.done(result);
   }
 
-  #attempt(call: Call, member: Member): void {
+  #attempt(call: Call, member: SimulatedMember): void {
     if (call.isOver) return;
     const { schedule, scenario, isStorm } = this.#world;
     const { attempt, write } = call;
@@ -174,7 +174,7 @@ export class Caller {
     return this.#world.scenario.electionTicks * this.#world.scenario.tickMs;
   }
 
-  #succeeded(call: Call, { replica }: Member, result: Result<Response>): void {
+  #succeeded(call: Call, { replica }: SimulatedMember, result: Result<Response>): void {
     const { write, question } = call;
     if (write?.isInDoubt === true) {
       if (this.#world.scenario.plan === 'false-signs') this.#once.count('repetitions amid false signs');
@@ -186,7 +186,7 @@ export class Caller {
     this.#end(call, result);
   }
 
-  #failed(call: Call, member: Member, failure: CallFailure, result: Result<Response> | undefined): void {
+  #failed(call: Call, member: SimulatedMember, failure: CallFailure, result: Result<Response> | undefined): void {
     const { schedule, members, log } = this.#world;
     const { write, question } = call;
     const setback = setbackOf(failure, call);
@@ -220,7 +220,7 @@ export class Caller {
 }
 
 /** Hands a command to a member. As a server does, the member names the author only if it knows that authentication is enabled. */
-export function deliver({ platform }: World, member: Member, command: Command, done: Done): void {
+export function deliver({ platform }: World, member: SimulatedMember, command: Command, done: Done): void {
   const auth = member.replica?.state.store.auth;
   const author = auth?.isEnabled === true ? { user: ROOT, revision: auth.revision } : undefined;
   member.execute(encodeCommand(platform, { ...command, author }), done);

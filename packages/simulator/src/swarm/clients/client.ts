@@ -8,10 +8,10 @@ import { describeOperation, type Operation, type OperationKind } from '../../che
 import type { PastReads } from '../../checks/past.js';
 import type { Values } from '../../checks/values.js';
 import { Violation } from '../../checks/violation.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
-import type { Caller } from './caller.js';
+import type { RetryingCaller } from './caller.js';
 import { Looker } from './looker.js';
 import { TimeLimit } from './time-limit.js';
 
@@ -33,21 +33,21 @@ const LEADER_CHANCE = 0.4;
  */
 const READER_CHANCE = 0.4;
 
-export class Client {
+export class SimulatedClient {
   readonly #world: World;
   readonly #number: number;
   readonly #random: Stream;
   readonly #history: Operation[];
-  #member: Member;
+  #member: SimulatedMember;
   #sequence = 0;
   #stopped = false;
-  readonly #seat: Member | undefined;
+  readonly #seat: SimulatedMember | undefined;
   readonly #isReader: boolean;
   readonly #past: PastReads;
   readonly #looker: Looker;
   readonly #limit: TimeLimit;
   /** Undefined in runs without sessions. */
-  readonly #caller: Caller | undefined;
+  readonly #caller: RetryingCaller | undefined;
   /** Makes the caller give up the current write. */
   #abandon: (() => void) | undefined;
   /** Highest revision seen in a response. */
@@ -60,7 +60,7 @@ export class Client {
   /** Callback that ends the current operation with the given outcome. */
   #end: (outcome: Operation['outcome']) => void = () => {};
   /** The member process that received the current request, used to detect restarts. */
-  #life: Member['life'];
+  #life: SimulatedMember['life'];
 
   /** Number of successful operations. */
   served = 0;
@@ -72,8 +72,8 @@ export class Client {
     number: number,
     history: Operation[],
     past: PastReads,
-    caller: Caller | undefined,
-    seat?: { readonly member: Member; readonly timeoutMs: number },
+    caller: RetryingCaller | undefined,
+    seat?: { readonly member: SimulatedMember; readonly timeoutMs: number },
   ) {
     this.#world = world;
     this.#past = past;
@@ -105,7 +105,7 @@ export class Client {
     if (!this.isIdle && this.#member.life !== this.#life) this.#end('unknown');
   }
 
-  #choose(): Member {
+  #choose(): SimulatedMember {
     if (this.#seat !== undefined) return this.#seat;
     const { members } = this.#world;
     const leaders = members.filter(({ replica }) => replica?.raft.role === 'leader');

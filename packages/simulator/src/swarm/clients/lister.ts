@@ -5,7 +5,7 @@
 import { type KeyValue, type RangeOperation, type RangeWalk, rangeOf } from '@quorate/store';
 import { require } from '../../checks/violation.js';
 import type { Life } from '../../world/life.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
@@ -37,7 +37,7 @@ export class Lister {
     schedule.after(this.#random.between(0, PAUSE_TICKS_MAX * scenario.tickMs), run);
   }
 
-  #begin(member: Member): void {
+  #begin(member: SimulatedMember): void {
     const { replica, life } = member;
     if (replica === undefined || life === undefined) return;
     const { store } = replica.state;
@@ -66,7 +66,7 @@ export class Lister {
   }
 
   /** Reads one batch of keys and schedules the next. Verifies the result after the last batch. */
-  #goOn(member: Member, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
+  #goOn(member: SimulatedMember, life: Life, walk: RangeWalk, expected: readonly string[], found: string[]): void {
     if (life.over || member.life !== life || walk.isGivenUp) return;
     for (let steps = 1 + this.#random.integer(STEPS_MAX); steps > 0 && !walk.isDone; steps -= 1) {
       if (walk.step()) found.push(this.#show(walk.keyValue()));

@@ -2,7 +2,7 @@
 import { encodeCommand, rangeOf } from '@quorate/store';
 import type { PastReads } from '../../checks/past.js';
 import type { Life } from '../../world/life.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
@@ -13,7 +13,7 @@ export class Looker {
   readonly #world: World;
   readonly #past: PastReads;
   readonly #random: Stream;
-  #member: Member | undefined;
+  #member: SimulatedMember | undefined;
   /** #life is the member process that served the last read. #revision is the store revision that this process had at the time. */
   #life: Life | undefined;
   #revision = 0;
@@ -28,13 +28,13 @@ export class Looker {
    * May read `key` from the member, and may request a compaction. Each action is chosen at random, independently of the other. `revision`
    * is the highest revision that the client has seen.
    */
-  act(member: Member, key: string, revision: number): void {
+  act(member: SimulatedMember, key: string, revision: number): void {
     const { looks, compactions } = this.#world.scenario;
     if (this.#random.chance(looks)) this.#look(member, key);
     if (revision > 0 && this.#random.chance(compactions)) this.#compact(member, revision);
   }
 
-  #look(member: Member, key: string): void {
+  #look(member: SimulatedMember, key: string): void {
     const { replica, life, isUp, name } = member;
     if (!isUp || replica === undefined || life === undefined) return;
     const { store } = replica.state;
@@ -47,7 +47,7 @@ export class Looker {
   }
 
   /** Requests a compaction. The outcome is ignored, because it affects only how far back reads can go. */
-  #compact(member: Member, revision: number): void {
+  #compact(member: SimulatedMember, revision: number): void {
     const { platform } = this.#world;
     member.execute(encodeCommand(platform, { operation: { kind: 'compact', revision }, limits: undefined }), () => {});
   }

@@ -5,13 +5,13 @@
  *
  * claims.ts checks that no response is stale. Refusing the read or not answering is allowed.
  */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
 
 export class Prober {
   readonly #world: World;
   /** Members for which a probe read is scheduled. */
-  readonly #due = new Set<Member>();
+  readonly #due = new Set<SimulatedMember>();
   probes = 0;
 
   constructor(world: World) {
@@ -33,7 +33,7 @@ export class Prober {
   }
 
   /** Schedules a read from the member. The read cannot start at once, because this method is called while a member's code is executing. */
-  #ask(member: Member | undefined): void {
+  #ask(member: SimulatedMember | undefined): void {
     if (member === undefined || this.#due.has(member)) return;
     this.#due.add(member);
     this.#world.schedule.after(0, () => {

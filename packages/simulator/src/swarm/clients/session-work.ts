@@ -7,7 +7,7 @@ import { SINCE } from '@quorate/store/model/features';
 import type { AppliedOnce } from '../../checks/applied-once.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
-import { Caller, deliver } from './caller.js';
+import { deliver, RetryingCaller } from './caller.js';
 
 /** Milliseconds of a jump: most exceed the life of a session. */
 const JUMPS_MS: readonly number[] = [240_000, 660_000, 660_000, 7_200_000];
@@ -26,9 +26,9 @@ export class SessionWork {
   readonly #random: Stream;
   readonly #strays: Command[] = [];
   /** Several clients share a process, so that a session has several writes in flight. */
-  readonly #processes: readonly Caller[];
+  readonly #processes: readonly RetryingCaller[];
   /** The caller of the clients that have no numbers. */
-  readonly plain: Caller;
+  readonly plain: RetryingCaller;
 
   constructor(world: World, once: AppliedOnce) {
     this.#world = world;
@@ -38,12 +38,12 @@ export class SessionWork {
     this.#processes = Array.from({ length: this.#random.pick([1, 2, 4]) }, (_, i) => this.#caller(`${i}`, true));
   }
 
-  #caller(name: string, isNumbered: boolean): Caller {
-    return new Caller(this.#world, { name, isNumbered, strayed: (command) => this.#strays.push(command) });
+  #caller(name: string, isNumbered: boolean): RetryingCaller {
+    return new RetryingCaller(this.#world, { name, isNumbered, strayed: (command) => this.#strays.push(command) });
   }
 
   /** Returns the caller for another client. */
-  draw(): Caller {
+  draw(): RetryingCaller {
     return this.#random.chance(this.#world.scenario.numbering ?? 0) ? this.#random.pick(this.#processes) : this.plain;
   }
 

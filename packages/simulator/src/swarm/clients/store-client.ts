@@ -8,11 +8,11 @@ import { encodeCommand, type Response } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../../checks/oracle.js';
 import { describe, type Question } from '../../checks/questions.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { STORE_ASKS, type StoreAsk } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
-import type { Caller } from './caller.js';
+import type { RetryingCaller } from './caller.js';
 import { LeaseHolder } from './lease-holder.js';
 import { QuestionDrawer } from './store-questions.js';
 import { TimeLimit } from './time-limit.js';
@@ -33,8 +33,8 @@ export class StoreClient {
   readonly #leases: LeaseHolder;
   readonly #limit: TimeLimit;
   /** Undefined in runs without sessions. */
-  readonly #caller: Caller | undefined;
-  #member: Member;
+  readonly #caller: RetryingCaller | undefined;
+  #member: SimulatedMember;
   #stopped = false;
   #sequence = 0;
   /** Highest revision seen in a response. */
@@ -46,7 +46,7 @@ export class StoreClient {
    */
   readonly reads = { ok: 0, rejected: 0, unknown: 0 };
 
-  constructor(world: World, oracle: Oracle, number: number, caller: Caller | undefined) {
+  constructor(world: World, oracle: Oracle, number: number, caller: RetryingCaller | undefined) {
     this.#caller = caller;
     this.#world = world;
     this.#oracle = oracle;
@@ -88,7 +88,7 @@ export class StoreClient {
     schedule.after(this.#random.between(0, 2 * scenario.storeThinkMs), () => this.#next());
   }
 
-  #choose(): Member {
+  #choose(): SimulatedMember {
     const { members } = this.#world;
     const leaders = members.filter(({ replica }) => replica?.raft.role === 'leader');
     return this.#random.pick(leaders.length > 0 && this.#random.chance(LEADER_CHANCE) ? leaders : members);
@@ -166,7 +166,7 @@ export class StoreClient {
   /**
    * Records the arrival of a request at a paused member, such as a paused leader. The member processes the request only after the pause.
    */
-  #noteArrival(question: Question, member: Member): void {
+  #noteArrival(question: Question, member: SimulatedMember): void {
     const { life, replica, isPaused, pausedMs } = member;
     if (life === undefined || replica === undefined || !isPaused) return;
     const { schedule } = this.#world;

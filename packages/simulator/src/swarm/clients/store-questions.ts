@@ -37,7 +37,7 @@ const RESULTS = ['equal', 'greater', 'less', 'not-equal'] as const;
 const encoder = new TextEncoder();
 
 /** Client state used to generate plausible requests. */
-export interface Known {
+export interface ClientKnowledge {
   readonly keys: number;
   /** Highest revision seen in a response. */
   readonly revision: number;
@@ -49,9 +49,9 @@ export interface Known {
 
 export class QuestionDrawer {
   readonly #random: Stream;
-  readonly #known: Known;
+  readonly #known: ClientKnowledge;
 
-  constructor(random: Stream, known: Known) {
+  constructor(random: Stream, known: ClientKnowledge) {
     this.#random = random;
     this.#known = known;
   }

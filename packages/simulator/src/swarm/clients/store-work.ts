@@ -5,14 +5,14 @@ import type { World } from '../../world/world.js';
 import { LeaseFinale } from './lease-finale.js';
 import type { SessionWork } from './session-work.js';
 import { StoreClient } from './store-client.js';
-import { WatchClient } from './watcher.js';
+import { WatchingClient } from './watcher.js';
 
 export class StoreWork {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #callers: SessionWork | undefined;
   readonly #clients: StoreClient[] = [];
-  readonly #sessions: WatchClient[] = [];
+  readonly #sessions: WatchingClient[] = [];
 
   constructor(world: World, oracle: Oracle, callers: SessionWork | undefined) {
     this.#callers = callers;
@@ -24,7 +24,7 @@ export class StoreWork {
     const { storeClients, watchers } = this.#world.scenario;
     for (let i = 1; i <= storeClients; i += 1)
       this.#clients.push(new StoreClient(this.#world, this.#oracle, i, this.#callers?.draw()));
-    for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchClient(this.#world, this.#oracle, i));
+    for (let i = 1; i <= watchers; i += 1) this.#sessions.push(new WatchingClient(this.#world, this.#oracle, i));
     for (const client of this.#clients) client.start();
     for (const session of this.#sessions) session.start();
   }

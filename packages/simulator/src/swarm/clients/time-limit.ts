@@ -2,16 +2,16 @@
  * A client's request timeout. All of the client's requests share one timer event. A timer per request would only clutter the event queue,
  * because most requests finish in time.
  */
-import type { Schedule } from '../../world/schedule.js';
+import type { EventQueue } from '../../world/schedule.js';
 
 export class TimeLimit {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   readonly #limitMs: number;
   #dueMs = 0;
   #late: (() => void) | undefined;
   #isWatched = false;
 
-  constructor(schedule: Schedule, limitMs: number) {
+  constructor(schedule: EventQueue, limitMs: number) {
     this.#schedule = schedule;
     this.#limitMs = limitMs;
   }

@@ -6,7 +6,7 @@ import type { StoreEvent, Watcher, WatchOptions } from '@quorate/store';
 import type { Oracle } from '../../checks/oracle.js';
 import { WatchRecord } from '../../checks/watches.js';
 import type { Life } from '../../world/life.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import { QuestionDrawer } from './store-questions.js';
@@ -19,13 +19,13 @@ const ANEW_CHANCE = 0.02;
 const REGISTER_KEY = 'k0';
 
 interface Open {
-  readonly member: Member;
+  readonly member: SimulatedMember;
   readonly life: Life;
   readonly record: WatchRecord;
   watcher: Watcher | undefined;
 }
 
-export class WatchClient {
+export class WatchingClient {
   readonly #world: World;
   readonly #oracle: Oracle;
   readonly #name: string;

@@ -7,15 +7,15 @@
  * 3. The member takes an overdue snapshot, which allows it to delete the older segments.
  * 4. The plan crashes the member again, to see whether the hard state survived.
  */
-import type { Member } from '../../world/member.js';
-import type { Plan, Stage } from './stage.js';
+import type { SimulatedMember } from '../../world/member.js';
+import type { FaultPlan, Stage } from './stage.js';
 
-export function* bareHeader(stage: Stage): Plan {
+export function* bareHeader(stage: Stage): FaultPlan {
   const before = yield* stage.scene(2);
   if (before === undefined) return;
   const { world, random } = stage;
   // Force an election, so that the member under test (`victim`) casts a vote. The plan then checks that this vote survives the crashes.
-  const [victim, next] = before.others as [Member, Member];
+  const [victim, next] = before.others as [SimulatedMember, SimulatedMember];
   before.leader.administer({ kind: 'transfer', target: next.memberId }, () => {});
   yield* stage.until(() => stage.isSucceeded(before.term), 2);
   // Keep `victim` from finishing its snapshot before the crash, by stalling the write of the snapshot file. After its restart, `victim`

@@ -3,9 +3,9 @@
  * is either one long call or many short calls. When the loop resumes, the old leader receives a read before any timer fires or any peer
  * message arrives.
  */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { Plan, Stage } from './stage.js';
+import type { FaultPlan, Stage } from './stage.js';
 
 /**
  * Probability that a random follower is told to start an election, each time the fault plan checks for a new leader. The election can
@@ -13,7 +13,7 @@ import type { Plan, Stage } from './stage.js';
  */
 const CAMPAIGN_CHANCE = 0.5;
 
-export function* busyLoop(stage: Stage): Plan {
+export function* busyLoop(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -32,7 +32,7 @@ export function* busyLoop(stage: Stage): Plan {
 }
 
 /** Simulates a busy event loop: for `ticks` ticks, blocks the leader repeatedly with only short breaks. Every tick then fires late. */
-function workInPieces(stage: Stage, leader: Member, ticks: number): void {
+function workInPieces(stage: Stage, leader: SimulatedMember, ticks: number): void {
   const { schedule, scenario } = stage.world;
   const { life } = leader;
   let isOver = false;

@@ -2,7 +2,7 @@
  * Tracks the directed links that drop all frames; nemesis.ts and plans.ts decide when to cut them. Members are identified by name, so a
  * member that returns with a new id stays cut off.
  */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
 import { giveSigns } from './signs.js';
 
@@ -57,11 +57,11 @@ export class Cuts {
   }
 }
 
-export function linkOf(from: Member, to: Member): Link {
+export function linkOf(from: SimulatedMember, to: SimulatedMember): Link {
   return `${from.name}>${to.name}`;
 }
 
 /** Returns all links between the two groups, in both directions. */
-export function linksBetween(these: readonly Member[], those: readonly Member[]): Link[] {
+export function linksBetween(these: readonly SimulatedMember[], those: readonly SimulatedMember[]): Link[] {
   return these.flatMap((a) => those.filter((b) => a !== b).flatMap((b) => [linkOf(a, b), linkOf(b, a)]));
 }

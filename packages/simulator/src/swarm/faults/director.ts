@@ -1,17 +1,17 @@
 /** Repeats the scenario's fault plan until fault injection ends. */
 import type { World } from '../../world/world.js';
 import type { Cuts } from './cuts.js';
-import type { Membership } from './membership.js';
+import type { MembershipFaults } from './membership.js';
 import { PLANS } from './plans.js';
-import { type Plan, Stage } from './stage.js';
+import { type FaultPlan, Stage } from './stage.js';
 
 export class Director {
   readonly #world: World;
   readonly #stage: Stage;
-  #plan: Plan | undefined;
+  #plan: FaultPlan | undefined;
   performed = 0;
 
-  constructor(world: World, cuts: Cuts, membership: Membership) {
+  constructor(world: World, cuts: Cuts, membership: MembershipFaults) {
     this.#world = world;
     this.#stage = new Stage(world, cuts, membership);
   }

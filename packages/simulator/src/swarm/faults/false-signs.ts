@@ -3,9 +3,9 @@ import { require } from '../../checks/violation.js';
 import type { Scenario } from '../../world/scenario.js';
 import { linksBetween } from './cuts.js';
 import { giveSigns } from './signs.js';
-import type { Plan, Scene, Stage } from './stage.js';
+import type { FaultPlan, Scene, Stage } from './stage.js';
 
-export function* falseSigns(stage: Stage): Plan {
+export function* falseSigns(stage: Stage): FaultPlan {
   const { world, random } = stage;
   const scene = yield* stage.scene(world.members.length - 1);
   if (scene === undefined) return;
@@ -27,7 +27,7 @@ function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, 
 }
 
 /** The rule `one bad link`: a follower that alone is refused by the leader raises no term. */
-function* badLinks(stage: Stage, { leader, others, term }: Scene): Plan {
+function* badLinks(stage: Stage, { leader, others, term }: Scene): FaultPlan {
   for (const follower of others) {
     const links = linksBetween([leader], [follower]);
     let isRefused = true;
@@ -44,7 +44,7 @@ function* badLinks(stage: Stage, { leader, others, term }: Scene): Plan {
 }
 
 /** All followers are refused, while the leader runs on and is asked for reads. */
-function* firewall(stage: Stage, { leader, others, term }: Scene): Plan {
+function* firewall(stage: Stage, { leader, others, term }: Scene): FaultPlan {
   stage.cut(linksBetween([leader], others));
   for (const follower of others) giveSigns(stage.world, follower, leader.memberId, () => !stage.isSucceeded(term));
   const isOver = (): boolean => {

@@ -14,14 +14,14 @@
  *
  * The other members vote but receive no appends until step 4. Frames that `leader` received in step 1 are replayed in step 3.
  */
-import type { Member } from '../../world/member.js';
-import type { Plan, Stage } from './stage.js';
+import type { SimulatedMember } from '../../world/member.js';
+import type { FaultPlan, Stage } from './stage.js';
 
-export function* figureEight(stage: Stage): Plan {
+export function* figureEight(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(4);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
-  const [mirror, ...rest] = others as [Member, ...Member[]];
+  const [mirror, ...rest] = others as [SimulatedMember, ...SimulatedMember[]];
 
   for (const member of rest) stage.delay(member, 'append');
   leader.inbox?.remember();
@@ -58,11 +58,11 @@ export function* figureEight(stage: Stage): Plan {
   yield* stage.until(() => stage.isSucceeded(leaderTerm), 8);
 }
 
-function lead(member: Member, after: number): boolean {
+function lead(member: SimulatedMember, after: number): boolean {
   const raft = member.replica?.raft;
   return raft?.role === 'leader' && raft.term > after;
 }
 
-function lastIndex(member: Member): number {
+function lastIndex(member: SimulatedMember): number {
   return member.replica?.raft.lastIndex ?? 0;
 }

@@ -1,15 +1,15 @@
 /** Fault plan: a follower falls so far behind that it needs a snapshot. A further fault is injected around the snapshot's installation. */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { Plan, Scene, Stage } from './stage.js';
+import type { FaultPlan, Scene, Stage } from './stage.js';
 
-type Ending = (stage: Stage, scene: Scene, victim: Member) => Plan;
+type Ending = (stage: Stage, scene: Scene, victim: SimulatedMember) => FaultPlan;
 
-export function* laggard(stage: Stage): Plan {
+export function* laggard(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others } = scene;
-  const [victim] = others as [Member, ...Member[]];
+  const [victim] = others as [SimulatedMember, ...SimulatedMember[]];
   const ending = stage.random.pick<Ending>([crashInstalling, campaignInstalling, takeInstalling, repeatInstalled]);
   const isTaking = ending === takeInstalling && (yield* stallWhileItTakes(stage, victim));
   if (ending === takeInstalling && !isTaking) return;
@@ -27,7 +27,7 @@ export function* laggard(stage: Stage): Plan {
 }
 
 /** Fault plan: a follower crashes soon after installing a snapshot from the leader, while some writes may not be durable yet. */
-function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
+function* crashInstalling(stage: Stage, _scene: Scene, victim: SimulatedMember): FaultPlan {
   const { world, random } = stage;
   const kind = world.drawCrashKind(random);
   const afterMs = random.chance(0.5) ? 0 : random.between(0, 2 * world.scenario.diskLatencyMaxMs);
@@ -44,7 +44,7 @@ function* crashInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
  * Fault plan: a follower installs a snapshot, and its disk hangs during the log reset that follows. The leader is then cut off, and the
  * follower starts elections.
  */
-function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Member): Plan {
+function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: SimulatedMember): FaultPlan {
   let isDone = false;
   stage.watch(victim, (name) => {
     if (name !== 'snapshot-installed' || isDone) return;
@@ -61,7 +61,7 @@ function* campaignInstalling(stage: Stage, { leader, others }: Scene, victim: Me
 }
 
 /** Fault plan: a follower starts taking a snapshot of its own, but finishes only after installing a newer snapshot from the leader. */
-function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
+function* takeInstalling(stage: Stage, _scene: Scene, victim: SimulatedMember): FaultPlan {
   let isInstalled = false;
   stage.watch(victim, (name) => {
     isInstalled ||= name === 'snapshot-installed';
@@ -73,7 +73,7 @@ function* takeInstalling(stage: Stage, _scene: Scene, victim: Member): Plan {
 }
 
 /** Stalls the disk writes of the follower's next snapshot. */
-function* stallWhileItTakes(stage: Stage, victim: Member): Generator<void, boolean> {
+function* stallWhileItTakes(stage: Stage, victim: SimulatedMember): Generator<void, boolean> {
   let isTaking = false;
   stage.watch(victim, (name, data) => {
     if (name !== 'snapshot-begin' || isTaking) return;
@@ -86,7 +86,7 @@ function* stallWhileItTakes(stage: Stage, victim: Member): Generator<void, boole
 }
 
 /** Replays all frames of a snapshot transfer after the follower has installed that snapshot. */
-function* repeatInstalled(stage: Stage, _scene: Scene, victim: Member): Plan {
+function* repeatInstalled(stage: Stage, _scene: Scene, victim: SimulatedMember): FaultPlan {
   let isInstalled = false;
   stage.watch(victim, (name) => {
     isInstalled ||= name === 'snapshot-installed';

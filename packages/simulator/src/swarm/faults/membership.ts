@@ -6,7 +6,7 @@
  */
 import type { ConfigChange, ConfigState, SingleChange } from '@quorate/raft';
 import type { DamageKind } from '../../world/devices/damage.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 
@@ -18,11 +18,11 @@ const VOTERS_MIN = 3;
 const VOTERS_MANY = 5;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
-export class Membership {
+export class MembershipFaults {
   readonly #world: World;
   readonly #random: Stream;
   /** The most recent wipe, disk corruption or removal. Only one may be in progress at a time. */
-  #change: { readonly member: Member; readonly isLoss: boolean } | undefined;
+  #change: { readonly member: SimulatedMember; readonly isLoss: boolean } | undefined;
   /** True if a removal has an unknown outcome and may still take effect. */
   #isUnsure = false;
   /** Log index of the last proposed configuration change. The entry committed at this index shows whether the change took effect. */
@@ -33,7 +33,7 @@ export class Membership {
     this.#random = random;
   }
 
-  wipe(member: Member): void {
+  wipe(member: SimulatedMember): void {
     if (!this.mayLose(member)) return;
     this.#change = { member, isLoss: true };
     member.wipe();
@@ -43,7 +43,7 @@ export class Membership {
    * Restarts the member with `forceNewCluster`, so that it forms its own single-member cluster. The restart counts as a disk loss, because
    * the original cluster loses the member's data.
    */
-  force(member: Member): void {
+  force(member: SimulatedMember): void {
     if (!this.mayForce(member)) return;
     this.#change = { member, isLoss: true };
     member.force();
@@ -58,15 +58,15 @@ export class Membership {
    * 2. The learner believes this and stops, if the restarted member alone is a majority in the outdated configuration.
    * 3. The latest configuration may already count that learner as a voter.
    */
-  mayForce(member: Member): boolean {
+  mayForce(member: SimulatedMember): boolean {
     return this.mayLose(member) && this.#isKnown(this.#world.config?.learners ?? []);
   }
 
-  damage(member: Member, kind: DamageKind): void {
+  damage(member: SimulatedMember, kind: DamageKind): void {
     if (this.mayLose(member) && member.damage(kind)) this.#change = { member, isLoss: true };
   }
 
-  remove(member: Member): void {
+  remove(member: SimulatedMember): void {
     if (!this.mayLose(member)) return;
     const asked = this.#random.pick(this.#world.upMembers);
     const change = { member, isLoss: false };
@@ -88,7 +88,7 @@ export class Membership {
     });
   }
 
-  transfer(asked: Member): void {
+  transfer(asked: SimulatedMember): void {
     const target = this.#random.chance(0.3) ? 0 : this.#random.pick(this.#world.upMembers).memberId;
     asked.administer({ kind: 'transfer', target }, (result) => {
       this.#world.log.note('fault', asked.name, `transfer: ${result.ok ? 'done' : result.message}`);
@@ -96,7 +96,7 @@ export class Membership {
   }
 
   /** Requests the promotion of a learner. */
-  promote(asked: Member): void {
+  promote(asked: SimulatedMember): void {
     const { learners } = this.#world.config ?? { learners: [] };
     if (learners.length === 0) return;
     const id = this.#random.pick(learners);
@@ -124,7 +124,7 @@ export class Membership {
    * Demotes the current leader to a learner. Despite the demotion, the member must keep leading until enough other members have persisted
    * the change.
    */
-  retire(leader: Member): void {
+  retire(leader: SimulatedMember): void {
     const { config } = this.#world;
     if (config === undefined || !this.mayLose(leader)) return;
     const changes = [{ type: 'add-learner', member: leader.memberId }] as const;
@@ -144,12 +144,12 @@ export class Membership {
     schedule.after(this.#random.between(electionMs / 2, 2 * electionMs), () => this.finishChanges());
   }
 
-  #leaveJoint(leader: Member, { votersOutgoing, autoLeave }: ConfigState): void {
+  #leaveJoint(leader: SimulatedMember, { votersOutgoing, autoLeave }: ConfigState): void {
     if (votersOutgoing.length === 0 || autoLeave) return;
     this.#propose(leader, { changes: [], transition: 'auto', context: NO_CONTEXT });
   }
 
-  #propose(leader: Member, change: ConfigChange): void {
+  #propose(leader: SimulatedMember, change: ConfigChange): void {
     // Do not propose through a paused leader. The change would wait until the leader resumes, and could be unsafe by then because another
     // member has lost its disk.
     if (leader.isPaused) return;
@@ -164,7 +164,7 @@ export class Membership {
    * Picks random promotions and demotions. A learner is promoted only if it is running and caught up, because an absent voter could leave
    * the cluster without a quorum.
    */
-  #drawChanges(leader: Member, { voters, learners }: ConfigState): readonly SingleChange[] {
+  #drawChanges(leader: SimulatedMember, { voters, learners }: ConfigState): readonly SingleChange[] {
     const demoted = [...voters];
     const count = voters.length < VOTERS_MIN ? 0 : this.#random.integer(voters.length < VOTERS_MANY ? 2 : 3);
     while (demoted.length > count) demoted.splice(this.#random.integer(demoted.length), 1);
@@ -192,7 +192,7 @@ export class Membership {
   }
 
   /** Whether the member can safely be wiped, demoted or removed. */
-  mayLose(member: Member): boolean {
+  mayLose(member: SimulatedMember): boolean {
     const { config } = this.#world;
     if (config === undefined || this.#isChanging()) return false;
     const isSpare = config.voters.length >= VOTERS_MIN && config.voters.includes(member.memberId);
@@ -204,7 +204,7 @@ export class Membership {
    * Whether every voter has persisted the log entry that records this member's first start. Without that entry, a restarted peer cannot
    * tell whether the member lost its disk or has never run (docs/internals/decisions/0010).
    */
-  #isKnownToBeStarted({ memberId }: Member, voters: readonly number[]): boolean {
+  #isKnownToBeStarted({ memberId }: SimulatedMember, voters: readonly number[]): boolean {
     const replicas = this.#world.members.filter((member) => voters.includes(member.memberId));
     return replicas.every(({ replica }) => {
       if (replica === undefined) return false;

@@ -1,11 +1,11 @@
 /** Injects the scenario's random, temporary faults and runs its fault plan. */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
 import { Cuts, type Link, linkOf, linksBetween } from './cuts.js';
 import { Director } from './director.js';
-import { MEMBERS_MAX, Membership } from './membership.js';
+import { MEMBERS_MAX, MembershipFaults } from './membership.js';
 import { signalEnd } from './signs.js';
 
 /** Probability that a partition isolates the leader. Deposed leaders are a likely source of bugs. */
@@ -21,18 +21,18 @@ export class Nemesis {
   readonly #random: Stream;
   readonly #cuts: Cuts;
   readonly #director: Director;
-  readonly #membership: Membership;
+  readonly #membership: MembershipFaults;
   /** One cleanup function per active fault. Calling the function ends the fault. */
   readonly #ends = new Set<() => void>();
   /** The only members that are restarted after healOnly(). */
-  #healed: readonly Member[] | undefined;
+  #healed: readonly SimulatedMember[] | undefined;
   readonly #counts = new Map<FaultName, number>();
 
   constructor(world: World) {
     this.#world = world;
     this.#random = world.random.stream('nemesis');
     this.#cuts = new Cuts(world);
-    this.#membership = new Membership(world, this.#random);
+    this.#membership = new MembershipFaults(world, this.#random);
     this.#director = new Director(world, this.#cuts, this.#membership);
     world.onGone = (member, id) => signalEnd(world, member, id);
   }
@@ -58,7 +58,7 @@ export class Nemesis {
   }
 
   /** Ends the faults of these members and of the links between them. All other faults last for good. */
-  healOnly(members: readonly Member[]): void {
+  healOnly(members: readonly SimulatedMember[]): void {
     this.#healed = members;
     this.#ends.clear();
     this.#cuts.remove(linksBetween(members, members));
@@ -159,7 +159,7 @@ export class Nemesis {
     }
   }
 
-  #performOnDisk(fault: 'disk-hang' | 'disk-error' | 'disk-full', victim: Member): void {
+  #performOnDisk(fault: 'disk-hang' | 'disk-error' | 'disk-full', victim: SimulatedMember): void {
     switch (fault) {
       case 'disk-hang':
         this.#hang(victim);
@@ -174,7 +174,7 @@ export class Nemesis {
     }
   }
 
-  #performOnMembers(fault: MembershipFault, victim: Member, member: Member): void {
+  #performOnMembers(fault: MembershipFault, victim: SimulatedMember, member: SimulatedMember): void {
     switch (fault) {
       case 'wipe':
         this.#membership.wipe(member);
@@ -206,13 +206,13 @@ export class Nemesis {
     }
   }
 
-  #preferLeader(up: readonly Member[]): Member {
+  #preferLeader(up: readonly SimulatedMember[]): SimulatedMember {
     const { leader } = this.#world;
     return leader?.isUp === true && this.#random.chance(0.5) ? leader : this.#random.pick(up);
   }
 
   /** Crashes one member or several at once. restartLater() starts them again. */
-  #crash(running: readonly Member[]): void {
+  #crash(running: readonly SimulatedMember[]): void {
     const count = this.#random.chance(0.2) ? 1 + this.#random.integer(running.length) : 1;
     const left = [...running];
     const kind = this.#world.drawCrashKind(this.#random);
@@ -223,7 +223,7 @@ export class Nemesis {
   }
 
   /** Schedules the restart of a member whose process has ended. */
-  restartLater(member: Member): void {
+  restartLater(member: SimulatedMember): void {
     if (this.#healed?.includes(member) === false) return;
     if (!this.#world.isStorm) {
       this.#world.schedule.after(1, () => {
@@ -260,14 +260,14 @@ export class Nemesis {
     this.#during(() => this.#cuts.remove(added));
   }
 
-  #cut(from: Member, to: Member, isReversed: boolean): void {
+  #cut(from: SimulatedMember, to: SimulatedMember, isReversed: boolean): void {
     const cut = [isReversed ? linkOf(to, from) : linkOf(from, to)];
     this.#cuts.add(cut);
     this.#during(() => this.#cuts.remove(cut));
   }
 
   /** Cuts and restores a connection several times. */
-  #flap(from: Member, to: Member, times: number): void {
+  #flap(from: SimulatedMember, to: SimulatedMember, times: number): void {
     const cuts = [linkOf(from, to), linkOf(to, from)];
     this.#cuts.add(cuts);
     const { schedule, scenario } = this.#world;
@@ -288,7 +288,7 @@ export class Nemesis {
   }
 
   /** Records the frames that the given member receives, and replays them much later. */
-  #repeatLater(victim: Member): void {
+  #repeatLater(victim: SimulatedMember): void {
     const { inbox } = victim;
     inbox?.remember();
     this.#during(() => {
@@ -298,14 +298,14 @@ export class Nemesis {
 
   // ---- disk ------------------------------------------------------------------------------------------------------
 
-  #hang(victim: Member): void {
+  #hang(victim: SimulatedMember): void {
     const { disk } = victim;
     disk.hang();
     this.#during(() => disk.resume());
   }
 }
 
-function revive(member: Member): void {
+function revive(member: SimulatedMember): void {
   member.resume();
   member.disk.resume();
   member.disk.limitTo(Number.POSITIVE_INFINITY);
@@ -314,6 +314,6 @@ function revive(member: Member): void {
 }
 
 /** Wipes the disk of a member that has rejected its data directory, as an operator would. */
-function replaceIfRefused(member: Member): void {
+function replaceIfRefused(member: SimulatedMember): void {
   if (member.refused) member.wipe();
 }

@@ -1,16 +1,16 @@
 /** Fault plans in which operators start, move, wipe or isolate members, by mistake or in an emergency. */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import { MEMBERS_MAX } from './membership.js';
-import type { Plan, Stage } from './stage.js';
+import type { FaultPlan, Stage } from './stage.js';
 
 /**
  * Fault plan: an operator restarts one member with `forceNewCluster`, although its peers are healthy. The peers must ignore that member and
  * keep working.
  */
-export function* forcedMember(stage: Stage): Plan {
+export function* forcedMember(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
-  const [victim, witness] = stage.shuffle([scene.leader, ...scene.others]) as [Member, Member];
+  const [victim, witness] = stage.shuffle([scene.leader, ...scene.others]) as [SimulatedMember, SimulatedMember];
   if (!(yield* stage.until(() => stage.membership.mayForce(victim), 4))) return;
   stage.membership.force(victim);
   stage.undoLater(() => {
@@ -29,10 +29,10 @@ export function* forcedMember(stage: Stage): Plan {
  * Fault plan: all members go down, and one of them loses its disk. That member restarts first, and must not bootstrap a new cluster on its
  * own.
  */
-export function* lostVolume(stage: Stage): Plan {
+export function* lostVolume(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
-  const [victim, ...others] = stage.shuffle([scene.leader, ...scene.others]) as [Member, ...Member[]];
+  const [victim, ...others] = stage.shuffle([scene.leader, ...scene.others]) as [SimulatedMember, ...SimulatedMember[]];
   if (!(yield* stage.until(() => stage.membership.mayLose(victim), 4))) return;
   stage.membership.wipe(victim);
   const rest = [...new Set([...others, ...stage.world.members])].filter((member) => member !== victim);
@@ -47,7 +47,7 @@ export function* lostVolume(stage: Stage): Plan {
 }
 
 /** Fault plan: several or all members restart with new addresses. Each member knows only the old addresses of its peers. */
-export function* movingDay(stage: Stage): Plan {
+export function* movingDay(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { members } = stage.world;
@@ -60,7 +60,7 @@ export function* movingDay(stage: Stage): Plan {
 /**
  * Fault plan: two new members join concurrently. Each sends its request to two members (see World.askToJoin), and responses may be lost.
  */
-export function* twoJoins(stage: Stage): Plan {
+export function* twoJoins(stage: Stage): FaultPlan {
   if ((yield* stage.scene(1)) === undefined) return;
   const { world } = stage;
   if (world.members.length + 2 > MEMBERS_MAX) return;

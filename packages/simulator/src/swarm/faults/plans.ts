@@ -3,7 +3,7 @@
  * every such sequence. A scenario has at most one plan, which is repeated with new random timings, target members and variations.
  */
 import { ListedBootstrap } from '../../world/bootstrap.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { PlanName } from '../../world/scenario.js';
 import { bareHeader } from './bare-header.js';
 import { busyLoop } from './busy-loop.js';
@@ -15,10 +15,10 @@ import { MEMBERS_MAX } from './membership.js';
 import { forcedMember, lostVolume, movingDay, twoJoins } from './operators.js';
 import { rollingUpgrade } from './rolling-upgrade.js';
 import { secondMachine } from './second-machine.js';
-import type { Plan, Scene, Stage } from './stage.js';
+import type { FaultPlan, Scene, Stage } from './stage.js';
 import { tornWrite } from './torn-write.js';
 
-export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
+export const PLANS: Readonly<Record<PlanName, (stage: Stage) => FaultPlan>> = {
   'lonely-leader': lonelyLeader,
   'cut-tail': cutTail,
   'late-answers': lateAnswers,
@@ -51,7 +51,7 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => Plan>> = {
  * Waits until a random moment between two of the leader's quorum checks. The random timing varies how long the leader takes to step down
  * once it is isolated.
  */
-function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
+function* lateInItsCheck(stage: Stage, { leader }: Scene): FaultPlan {
   const share = stage.random.between(0, 0.9);
   const { electionTicks } = stage.world.scenario;
   yield* stage.until(() => (leader.replica?.raft.core.electionElapsed ?? 0) >= share * electionTicks, 1);
@@ -61,7 +61,7 @@ function* lateInItsCheck(stage: Stage, { leader }: Scene): Plan {
  * Cuts the leader off from the majority. A few other voters may stay on the leader's side. The partition ends a random time after a new
  * leader takes over.
  */
-function* lonelyLeader(stage: Stage): Plan {
+function* lonelyLeader(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -76,7 +76,7 @@ function* lonelyLeader(stage: Stage): Plan {
  * Fault plan: a new leader overwrites the uncommitted entries of an old leader that was isolated. The old leader's log gets shorter as a
  * result, and the old leader then crashes.
  */
-function* cutTail(stage: Stage): Plan {
+function* cutTail(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -105,7 +105,7 @@ function* cutTail(stage: Stage): Plan {
  * 2. A new leader is elected, and the old leader starts a second read.
  * 3. The delayed acknowledgements reach the old leader.
  */
-function* lateAnswers(stage: Stage): Plan {
+function* lateAnswers(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -127,7 +127,7 @@ function* lateAnswers(stage: Stage): Plan {
  * Pauses the leader while writes are in flight. The pause lasts until a new leader has compacted away the log entries that the old leader
  * would need to catch up.
  */
-function* frozenLeader(stage: Stage): Plan {
+function* frozenLeader(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, term } = scene;
@@ -140,7 +140,7 @@ function* frozenLeader(stage: Stage): Plan {
   yield* stage.sleep(stage.random.between(0, latencyMaxMs + turnDelayMs));
   stage.pause(leader);
   const end = leader.replica?.raft.lastIndex ?? 0;
-  const isBehind = ({ replica }: Member): boolean =>
+  const isBehind = ({ replica }: SimulatedMember): boolean =>
     replica?.raft.role === 'leader' && replica.raft.term > term && replica.raft.core.log.compactedIndex > end;
   yield* stage.until(() => stage.world.members.some(isBehind), 12);
 }
@@ -152,7 +152,7 @@ function* frozenLeader(stage: Stage): Plan {
  * 2. Cut the leader off from some voters. The voters that stay connected keep the leader's lease alive.
  * 3. Just before an election starts, restart the connected voters, so that they forget the lease.
  */
-function* votersRestart(stage: Stage): Plan {
+function* votersRestart(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -160,12 +160,13 @@ function* votersRestart(stage: Stage): Plan {
   const company = others.slice(0, count);
   const rest = others.slice(count);
   stage.quiet();
-  const isEqual = ({ replica }: Member): boolean => replica?.raft.persistedIndex === leader.replica?.raft.lastIndex;
+  const isEqual = ({ replica }: SimulatedMember): boolean =>
+    replica?.raft.persistedIndex === leader.replica?.raft.lastIndex;
   if (!(yield* stage.until(() => others.every(isEqual), 2))) return;
   stage.cut(linksBetween([leader], rest));
   const { tickMs, diskLatencyMaxMs } = stage.world.scenario;
   const leadMs = stage.random.between(0.5, 2) * (10 + 4 * diskLatencyMaxMs);
-  const isAboutTo = ({ replica }: Member): boolean => {
+  const isAboutTo = ({ replica }: SimulatedMember): boolean => {
     const core = replica?.raft.core;
     return core !== undefined && (core.electionTimeout - core.electionElapsed) * tickMs <= leadMs;
   };
@@ -181,7 +182,7 @@ function* votersRestart(stage: Stage): Plan {
 }
 
 /** Fault plan: the leader starts a leadership transfer and is then cut off, so that it does not learn the result. */
-function* transferCut(stage: Stage): Plan {
+function* transferCut(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
@@ -200,11 +201,11 @@ function* transferCut(stage: Stage): Plan {
 }
 
 /** Fault plan: a voter with unpersisted entries receives a vote request from a candidate that lacks those entries. */
-function* hungVoter(stage: Stage): Plan {
+function* hungVoter(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others, term } = scene;
-  const [voter, candidate] = others as [Member, Member];
+  const [voter, candidate] = others as [SimulatedMember, SimulatedMember];
   stage.cut(linksBetween([leader], [candidate]));
   stage.hang(voter);
   const hasMore = (): boolean => {
@@ -218,7 +219,7 @@ function* hungVoter(stage: Stage): Plan {
 }
 
 /** Fault plan: members start elections after learning that a configuration change is committed, but before applying the change. */
-function* hastyCampaign(stage: Stage): Plan {
+function* hastyCampaign(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others } = scene;
@@ -231,7 +232,7 @@ function* hastyCampaign(stage: Stage): Plan {
       member.campaign();
     });
   }
-  const [other] = others as [Member];
+  const [other] = others as [SimulatedMember];
   leader.reconfigure({
     changes: [{ type: 'update', member: other.memberId }],
     transition: 'auto',
@@ -241,7 +242,7 @@ function* hastyCampaign(stage: Stage): Plan {
 }
 
 /** Repeatedly promotes and demotes several members at once, while members restart and the leader is partly cut off. */
-function* jointChanges(stage: Stage): Plan {
+function* jointChanges(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others } = scene;
@@ -260,10 +261,10 @@ function* jointChanges(stage: Stage): Plan {
 }
 
 /** Corrupts a stopped member's disk. If the member then rejects its data directory, an operator replaces the member. */
-function* damagedDisk(stage: Stage): Plan {
+function* damagedDisk(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
-  const [victim] = scene.others as [Member];
+  const [victim] = scene.others as [SimulatedMember];
   const kind = stage.random.pick(['bit-rot', 'bit-rot', 'bit-rot', 'lost-segment', 'lost-log'] as const);
   stage.membership.damage(victim, kind);
   victim.start();
@@ -271,11 +272,11 @@ function* damagedDisk(stage: Stage): Plan {
 }
 
 /** Removes a member, then replays its earlier frames to the leader. */
-function* farewell(stage: Stage): Plan {
+function* farewell(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others } = scene;
-  const [victim] = others as [Member];
+  const [victim] = others as [SimulatedMember];
   const { memberId } = victim;
   const { inbox } = leader;
   inbox?.remember();
@@ -294,11 +295,11 @@ function* farewell(stage: Stage): Plan {
  * Fault plan: the leader is demoted to a learner, and a member that acknowledged the demotion loses power. The old leader is then promoted
  * again.
  */
-function* retiringLeader(stage: Stage): Plan {
+function* retiringLeader(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
   const { leader, others } = scene;
-  const [victim] = others as [Member];
+  const [victim] = others as [SimulatedMember];
   if (stage.random.chance(0.7)) stage.quiet();
   stage.membership.retire(leader);
   const isKnown = (): boolean => leader.replica?.raft.core.farewellKnown.has(victim.memberId) === true;
@@ -322,7 +323,7 @@ function* retiringLeader(stage: Stage): Plan {
  * The member loses its disk just after the cluster has committed the entry that records the member's first start. The other members then
  * restart, before they have persisted the new commit index.
  */
-function* forgottenFounder(stage: Stage): Plan {
+function* forgottenFounder(stage: Stage): FaultPlan {
   stage.quiet();
   const scene = yield* stage.scene(2);
   if (scene === undefined) return;
@@ -342,7 +343,7 @@ function* forgottenFounder(stage: Stage): Plan {
  * Fault plan: the member that created the cluster loses its disk and creates the cluster again, sometimes while isolated. That member must
  * accept nothing from the members of the original cluster. It must stop as soon as it has contact with one of them.
  */
-function* forgetfulFounder(stage: Stage): Plan {
+function* forgetfulFounder(stage: Stage): FaultPlan {
   const { founding, members } = stage.world;
   const founder = members.find((member) => founding instanceof ListedBootstrap && member === founding.founder);
   if (!(founding instanceof ListedBootstrap) || founder === undefined) return;

@@ -4,11 +4,11 @@
  */
 import { require } from '../../checks/violation.js';
 import { NEWEST_RELEASE } from '../../world/releases.js';
-import type { Plan, Stage } from './stage.js';
+import type { FaultPlan, Stage } from './stage.js';
 
 const BACK_CHANCE = 0.3;
 
-export function* rollingUpgrade(stage: Stage): Plan {
+export function* rollingUpgrade(stage: Stage): FaultPlan {
   const { world, random } = stage;
   const scene = yield* stage.scene(1);
   // Like a real operator, proceed only when all members are up.

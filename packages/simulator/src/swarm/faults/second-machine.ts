@@ -3,11 +3,11 @@
  * the same member. If the second process acquires the directory, it takes over in the cluster. Later the first process resumes, with its
  * frames, writes and client requests still pending.
  */
-import type { Plan, Stage } from './stage.js';
+import type { FaultPlan, Stage } from './stage.js';
 
 const PAUSE_CHANCE = 0.8;
 
-export function* secondMachine(stage: Stage): Plan {
+export function* secondMachine(stage: Stage): FaultPlan {
   const scene = yield* stage.scene(0);
   if (scene === undefined) return;
   const { leader, others } = scene;

@@ -2,14 +2,14 @@
  * Signs that a peer's process is gone, as the real network gives them after a refused redial. True signs follow the end of a process.
  * False ones come from a firewall that rejects connections.
  */
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
 
 /** Number of refused redials that give a sign, each after twice the wait of the one before. */
 const REDIALS = 4;
 
 /** Tells `member` that `peer` is gone, a round trip from now and at each redial, while `isRefused` holds. */
-export function giveSigns(world: World, member: Member, peer: number, isRefused: () => boolean): void {
+export function giveSigns(world: World, member: SimulatedMember, peer: number, isRefused: () => boolean): void {
   const { latencyMinMs, latencyMaxMs, tickMs } = world.scenario;
   const redial = (waitMs: number, left: number): void => {
     world.schedule.after(waitMs + 2 * world.signs.between(latencyMinMs, latencyMaxMs), () => {
@@ -24,7 +24,7 @@ export function giveSigns(world: World, member: Member, peer: number, isRefused:
 }
 
 /** Gives the followers of a leader whose process has ended their signs. Some get none, as after a power cut or with an earlier release. */
-export function signalEnd(world: World, ended: Member, id: number): void {
+export function signalEnd(world: World, ended: SimulatedMember, id: number): void {
   for (const member of world.members) {
     if (id === 0 || member.replica?.raft.leader !== id || !world.signs.chance(world.scenario.signChance ?? 1)) continue;
     giveSigns(world, member, id, () => !ended.isUp);

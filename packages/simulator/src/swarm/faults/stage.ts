@@ -1,21 +1,21 @@
 /** The API through which fault plans (plans.ts) inspect and change the simulation. Effects are undone when the plan ends or faults stop. */
 import type { TraceListener } from '../../world/devices/crash-points.js';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { CrashKind } from '../../world/resident.js';
 import type { World } from '../../world/world.js';
 import { type Cuts, type Link, linksBetween } from './cuts.js';
-import type { Membership } from './membership.js';
+import type { MembershipFaults } from './membership.js';
 
 /** A scripted sequence of faults, written as a generator. Each `yield` waits for half a tick on average. */
-export type Plan = Generator<void, void>;
+export type FaultPlan = Generator<void, void>;
 /** A part of a fault plan that waits for a condition. Returns whether the condition became true. */
 export type Wait = Generator<void, boolean>;
 
 /** A leader, together with the running voters that follow it. */
 export interface Scene {
-  readonly leader: Member;
-  readonly others: readonly Member[];
+  readonly leader: SimulatedMember;
+  readonly others: readonly SimulatedMember[];
   /** Term of the leader. */
   readonly term: number;
 }
@@ -24,10 +24,10 @@ export class Stage {
   readonly world: World;
   readonly random: Stream;
   readonly cuts: Cuts;
-  readonly membership: Membership;
+  readonly membership: MembershipFaults;
   readonly #undo: (() => void)[] = [];
 
-  constructor(world: World, cuts: Cuts, membership: Membership) {
+  constructor(world: World, cuts: Cuts, membership: MembershipFaults) {
     this.membership = membership;
     this.world = world;
     this.random = world.random.stream('plan');
@@ -48,7 +48,7 @@ export class Stage {
     this.#undo.push(undo);
   }
 
-  *sleep(ms: number): Plan {
+  *sleep(ms: number): FaultPlan {
     const untilMs = this.world.schedule.nowMs + ms;
     while (this.world.schedule.nowMs < untilMs) yield;
   }
@@ -110,43 +110,43 @@ export class Stage {
   }
 
   /** Partitions the network into the given groups. Members in no group are isolated. */
-  allow(...groups: readonly (readonly Member[])[]): void {
+  allow(...groups: readonly (readonly SimulatedMember[])[]): void {
     const { members } = this.world;
-    const groupOf = (member: Member): number => groups.findIndex((group) => group.includes(member));
-    const apart = (a: Member, b: Member): boolean => groupOf(a) < 0 || groupOf(a) !== groupOf(b);
+    const groupOf = (member: SimulatedMember): number => groups.findIndex((group) => group.includes(member));
+    const apart = (a: SimulatedMember, b: SimulatedMember): boolean => groupOf(a) < 0 || groupOf(a) !== groupOf(b);
     this.cuts.clear();
     this.cut(members.flatMap((a) => members.filter((b) => apart(a, b)).flatMap((b) => linksBetween([a], [b]))));
   }
 
   /** Delays the member's incoming frames until release(), either all of them or only appends. */
-  delay(member: Member, what: 'append' | 'everything'): void {
+  delay(member: SimulatedMember, what: 'append' | 'everything'): void {
     const { inbox } = member;
     inbox?.delay((_from, channel) => what === 'everything' || channel === what);
     this.undoLater(() => inbox?.release());
   }
 
-  release(member: Member): void {
+  release(member: SimulatedMember): void {
     member.inbox?.release();
   }
 
   /** Kills the member and keeps it from restarting until letUp() is called. */
-  keepDown(member: Member): void {
+  keepDown(member: SimulatedMember): void {
     member.keepDown(true);
     this.undoLater(() => this.letUp(member));
   }
 
-  letUp(member: Member): void {
+  letUp(member: SimulatedMember): void {
     member.keepDown(false);
     member.start();
   }
 
-  hang(member: Member): void {
+  hang(member: SimulatedMember): void {
     const { disk } = member;
     disk.hang();
     this.undoLater(() => disk.resume());
   }
 
-  pause(member: Member): void {
+  pause(member: SimulatedMember): void {
     member.pause();
     this.undoLater(() => member.resume());
   }
@@ -162,7 +162,7 @@ export class Stage {
   }
 
   /** Passes each of the member's trace events to the listener, even after the member restarts. */
-  watch(member: Member, event: TraceListener): void {
+  watch(member: SimulatedMember, event: TraceListener): void {
     member.onTrace = event;
     this.undoLater(() => {
       member.onTrace = undefined;
@@ -171,7 +171,7 @@ export class Stage {
 
   /** Makes the member crash before the first matching operation of its disk. */
   crashAt(
-    member: Member,
+    member: SimulatedMember,
     matches: (operation: string, path: string, bytes: number) => boolean,
     kind: CrashKind = 'power',
   ): void {
@@ -186,7 +186,7 @@ export class Stage {
   }
 
   /** Calls `step` each time the member has finished handling an input. */
-  follow(member: Member, step: () => void): void {
+  follow(member: SimulatedMember, step: () => void): void {
     member.onStep = step;
     this.undoLater(() => {
       member.onStep = undefined;

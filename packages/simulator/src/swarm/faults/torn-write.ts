@@ -11,9 +11,9 @@
 
 import { nodePlatform } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
-import type { Member } from '../../world/member.js';
+import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';
-import type { Plan, Stage } from './stage.js';
+import type { FaultPlan, Stage } from './stage.js';
 
 const VOTERS = 5;
 const FRAME_BYTES = 256 * 1024;
@@ -22,7 +22,7 @@ const ENTRIES_BEFORE = 4;
 const ENTRIES_AFTER = 40;
 const NO_CONTEXT: Uint8Array = new Uint8Array(0);
 
-export function* tornWrite(stage: Stage): Plan {
+export function* tornWrite(stage: Stage): FaultPlan {
   const isWhole = (): boolean => {
     const { leader, config } = stage.world;
     if (leader !== undefined && config?.learners.length !== 0) stage.membership.promote(leader);
@@ -32,7 +32,7 @@ export function* tornWrite(stage: Stage): Plan {
   const scene = yield* stage.scene(VOTERS - 1);
   if (scene === undefined) return;
   const { leader, others } = scene;
-  const [victim, away, last, witness] = others as [Member, Member, Member, Member];
+  const [victim, away, last, witness] = others as [SimulatedMember, SimulatedMember, SimulatedMember, SimulatedMember];
   stage.cut(linksBetween([victim, away], [leader, last, witness]));
   // Add filler entries, so that the demotions do not fit into the first write of `victim` after it reconnects. That write would save the
   // demotions together with a commit index that covers them, but the plan needs the commit index to get lost.
@@ -68,7 +68,7 @@ export function* tornWrite(stage: Stage): Plan {
 }
 
 /** Pads the log with large, distinct entries. */
-function fill({ random }: Stage, leader: Member, entries: number): void {
+function fill({ random }: Stage, leader: SimulatedMember, entries: number): void {
   for (let entry = 0; entry < entries; entry += 1) {
     const value = new Uint8Array(ENTRY_BYTES);
     new DataView(value.buffer).setFloat64(0, random.fraction());
@@ -77,7 +77,7 @@ function fill({ random }: Stage, leader: Member, entries: number): void {
 }
 
 /** Demotes the member to a learner. Returns whether the change was committed. */
-function* demote(stage: Stage, leader: Member, member: Member): Generator<void, boolean> {
+function* demote(stage: Stage, leader: SimulatedMember, member: SimulatedMember): Generator<void, boolean> {
   const changes = [{ type: 'add-learner', member: member.memberId }] as const;
   const index = leader.reconfigure({ changes, transition: 'auto', context: NO_CONTEXT });
   if (index === undefined) return false;

@@ -12,7 +12,7 @@ import {
   Takeover,
 } from '@quorate/replica/internal';
 import type { Scenario } from '../scenario.js';
-import type { Schedule } from '../schedule.js';
+import type { EventQueue } from '../schedule.js';
 
 /**
  * Number of election timeouts after which a data directory's lock expires unless its owner renews it. Another process may then take over
@@ -34,13 +34,13 @@ export interface DirectoryUser {
 }
 
 export class SharedDirectory {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   readonly #stillMs: number;
   readonly #renewMs: number;
   readonly #claims = new DirectoryClaims();
   #claimed = 0;
 
-  constructor(schedule: Schedule, { electionTicks, tickMs, diskLatencyMinMs }: Scenario) {
+  constructor(schedule: EventQueue, { electionTicks, tickMs, diskLatencyMinMs }: Scenario) {
     this.#schedule = schedule;
     this.#stillMs = STILL_ELECTIONS * electionTicks * tickMs;
     this.#renewMs = diskLatencyMinMs;

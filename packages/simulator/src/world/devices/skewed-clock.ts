@@ -1,14 +1,14 @@
 /** A member's skewed clock, which runs fast or slow by the same factor as the member's ticks. */
 import type { Clock } from '@quorate/replica/internal';
-import type { Schedule } from '../schedule.js';
+import type { EventQueue } from '../schedule.js';
 
 export class SkewedClock implements Clock {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   readonly #tickMs: number;
   readonly #ownTickMs: number;
 
   /** `tickMs` is the nominal tick length; `ownTickMs` is this member's actual tick length in virtual time. */
-  constructor(schedule: Schedule, tickMs: number, ownTickMs: number) {
+  constructor(schedule: EventQueue, tickMs: number, ownTickMs: number) {
     this.#schedule = schedule;
     this.#tickMs = tickMs;
     this.#ownTickMs = ownTickMs;

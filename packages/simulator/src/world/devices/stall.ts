@@ -1,12 +1,12 @@
 /** Simulates a disk that hangs only for selected files. Operations on those files complete late. */
-import type { Schedule } from '../schedule.js';
+import type { EventQueue } from '../schedule.js';
 
 export class Stall {
-  readonly #schedule: Schedule;
+  readonly #schedule: EventQueue;
   #part: string | undefined;
   #waiting: (() => void)[] = [];
 
-  constructor(schedule: Schedule) {
+  constructor(schedule: EventQueue) {
     this.#schedule = schedule;
   }
 

@@ -3,7 +3,7 @@
  * early because of that (date-marks.ts in @quorate/replica).
  */
 import type { Calendar } from '@quorate/replica/internal';
-import type { Schedule } from '../schedule.js';
+import type { EventQueue } from '../schedule.js';
 
 /** The first moment of 2030. */
 export const START_DATE_MS = 1_893_456_000_000;
@@ -14,7 +14,7 @@ const ERRORS_MS: readonly number[] = [700, 86_400_000, 0, 3_000];
 const JUMP_EVERY_MS = 3_700;
 
 interface Times {
-  readonly schedule: Schedule;
+  readonly schedule: EventQueue;
   readonly jumpedMs?: number;
 }
 

@@ -1,12 +1,12 @@
 /** The Overview's four charts, on one time axis that grows to ten minutes while the page is open. */
 import type { VNode } from 'preact';
 import { formatDuration, formatNumber, formatSize } from '../../common/format.js';
-import { type Sample, samples } from '../../common/overview.js';
+import { samples, type TimedOverview } from '../../common/overview.js';
 import { Chart, type Series } from './chart.js';
 import { foremost, isGap, type Point, pointOf, windowOf } from './rates.js';
 
 const SPAN_SECONDS_MIN = 10;
-const computed = new WeakMap<Sample, Point>();
+const computed = new WeakMap<TimedOverview, Point>();
 
 function formatRate(value: number): string {
   if (value >= 10_000) return `${formatNumber(Math.round(value / 100) / 10)}k`;
@@ -14,7 +14,7 @@ function formatRate(value: number): string {
 }
 
 /** Returns a row for each sample, and an empty one in each gap, which breaks the lines there. */
-function rowsOf(all: readonly Sample[]): readonly { readonly atMs: number; readonly point?: Point }[] {
+function rowsOf(all: readonly TimedOverview[]): readonly { readonly atMs: number; readonly point?: Point }[] {
   return all.flatMap((sample, index) => {
     const point = computed.get(sample) ?? pointOf(windowOf(all, index));
     computed.set(sample, point);

@@ -9,7 +9,7 @@ import { wrote } from './live.js';
 
 const NAMED_MAX = 8;
 
-export interface Restored {
+export interface RestoredKeys {
   /** The revision of the last step that changed a key, or 0. */
   readonly revision: number;
   readonly restored: number;
@@ -29,7 +29,7 @@ export async function restore(
   request: Scope & { revision: number; seenRevision: number; dropsLeases?: boolean },
   onStep?: (restored: number) => void,
   stop?: AbortSignal,
-): Promise<Restored> {
+): Promise<RestoredKeys> {
   const total = { revision: 0, restored: 0, skipped: 0, steps: 0 };
   let from: JsonBytes | undefined;
   restoring += 1;

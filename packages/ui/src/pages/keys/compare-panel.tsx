@@ -1,7 +1,7 @@
 /** The panel that compares a key or a prefix at two revisions. */
 import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
-import { call, type ResponseOf } from '../../common/calls.js';
+import { call, type PageResponseOf } from '../../common/calls.js';
 import { formatNumber } from '../../common/format.js';
 import { useResource } from '../../common/resource.js';
 import { setParams } from '../../common/route.js';
@@ -54,7 +54,7 @@ function Compared({
   readonly after: number;
 }): VNode {
   const [first, setFirst] = useState<JsonBytes | undefined>(undefined);
-  const load = async (abort: AbortSignal): Promise<ResponseOf<'keys/compare'>> => {
+  const load = async (abort: AbortSignal): Promise<PageResponseOf<'keys/compare'>> => {
     const differences: Difference[] = [];
     for (let from = first; ; ) {
       const page = await call(

@@ -6,7 +6,7 @@ import { formatSize } from '../../common/format.js';
 import { useResource } from '../../common/resource.js';
 import { Icon, KeyText, Loaded, Pill } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { Difference, Summary } from '../../protocol/keys.js';
+import type { Difference, ValueSummary } from '../../protocol/keys.js';
 import { rawOf, sent } from './bytes.js';
 import { Diff } from './diff.js';
 import { Kind } from './parts.js';
@@ -23,7 +23,7 @@ interface Sides {
 
 function Values({ difference, before, after }: Sides & { readonly difference: Difference }): VNode {
   const load = (abort: AbortSignal): Promise<(JsonBytes | undefined)[]> => {
-    const valueAt = async (summary: Summary | undefined, revision: number): Promise<JsonBytes | undefined> => {
+    const valueAt = async (summary: ValueSummary | undefined, revision: number): Promise<JsonBytes | undefined> => {
       if (summary === undefined || rawOf(summary.preview).length === summary.bytes) return summary?.preview;
       return (await call('keys/get', { key: sent(difference.key), revision }, abort)).found?.value;
     };

@@ -1,7 +1,7 @@
 /** The page History: who changed a key or a prefix and when, any two revisions compared, and putting keys back. */
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
-import { call, type ResponseOf } from '../../common/calls.js';
+import { call, type PageResponseOf } from '../../common/calls.js';
 import { formatCount, formatNumber, formatSize } from '../../common/format.js';
 import { type Resource, useResource } from '../../common/resource.js';
 import { go, setParams } from '../../common/route.js';
@@ -29,7 +29,7 @@ import { BackInTime, PastStrip, usePastRevision } from './past.js';
 
 const PAGE_ROWS = 100;
 
-type Changes = ResponseOf<'keys/changes'> & { readonly scope: string };
+type Changes = PageResponseOf<'keys/changes'> & { readonly scope: string };
 
 /** Loads the newest changes up to a revision. Later loads ask only for the revisions since the last. */
 function useChanges({ prefix, key }: Place, revision: number | undefined): Resource<Changes> {

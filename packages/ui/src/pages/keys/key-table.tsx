@@ -11,13 +11,13 @@ import { asParam, ofRaw, param, rawOf } from './bytes.js';
 import { deleteKeys } from './changes.js';
 import { drafts } from './key-panel.js';
 
-export type Row = FolderRow | Hit;
+export type ListingRow = FolderRow | Hit;
 
-export function nameOf(row: Row): JsonBytes {
+export function nameOf(row: ListingRow): JsonBytes {
   return 'key' in row ? row.key : row.prefix;
 }
 
-export function idOf(row: Row): string {
+export function idOf(row: ListingRow): string {
   return nameOf(row).base64;
 }
 
@@ -59,7 +59,7 @@ function Name({
   skipped,
   isGone,
 }: {
-  readonly row: Row;
+  readonly row: ListingRow;
   readonly skipped: number;
   readonly isGone: boolean;
 }): VNode {
@@ -94,7 +94,7 @@ function Name({
 
 export interface KeyTableProps {
   readonly prefix: JsonBytes;
-  readonly rows: readonly Row[];
+  readonly rows: readonly ListingRow[];
   readonly gone?: ReadonlySet<string>;
   readonly sizes?: ReadonlyMap<string, Size> | undefined;
   readonly isPast: boolean;
@@ -103,9 +103,9 @@ export interface KeyTableProps {
   readonly onDeleted?: () => unknown;
 }
 
-function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<Row>[] {
+function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<ListingRow>[] {
   const skipped = rawOf(prefix).length;
-  const contents = (row: Row): ComponentChildren => {
+  const contents = (row: ListingRow): ComponentChildren => {
     if ('key' in row)
       return (
         <Flash value={row.modRevision}>
@@ -121,15 +121,15 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<Row>[] {
       )
     );
   };
-  const size = (row: Row): ComponentChildren => {
+  const size = (row: ListingRow): ComponentChildren => {
     const bytes = 'key' in row ? row.bytes : sizes?.get(idOf(row))?.bytes;
     return bytes !== undefined && formatSize(bytes);
   };
-  const unlessGone = (column: Column<Row>): Column<Row> => ({
+  const unlessGone = (column: Column<ListingRow>): Column<ListingRow> => ({
     ...column,
     cell: (row) => !gone?.has(idOf(row)) && <span class="muted">{column.cell(row)}</span>,
   });
-  const details: Column<Row>[] = [
+  const details: Column<ListingRow>[] = [
     { title: 'Contents', cell: contents },
     { title: 'Size', kind: 'number', width: 88, needs: 'medium', cell: size },
     {
@@ -156,7 +156,7 @@ function columnsOf({ prefix, gone, sizes }: KeyTableProps): Column<Row>[] {
 export function KeyTable(props: KeyTableProps): VNode {
   const { rows, gone, isPast, empty, footer, onDeleted } = props;
   const [chosen, choose] = useState<ReadonlySet<string>>(new Set());
-  const canSelect = (row: Row): row is Hit => 'key' in row && !gone?.has(idOf(row));
+  const canSelect = (row: ListingRow): row is Hit => 'key' in row && !gone?.has(idOf(row));
   const selected = rows.filter(canSelect).filter((row) => chosen.has(idOf(row)));
   const remove = async (): Promise<void> => {
     if (!(await deleteKeys(selected))) return;

@@ -22,8 +22,8 @@ import type { JsonBytes } from '../../protocol/common.js';
 import { asParam, ofRaw, ofText, param, ROOT, rawOf } from './bytes.js';
 import { deleteFolder } from './changes.js';
 import { KeyPanel } from './key-panel.js';
-import { idOf, KeyTable, nameOf, Paging, type Row } from './key-table.js';
-import { type Folder, type Listed, useFolder, useSearch, useSizes, type Where } from './listing.js';
+import { idOf, KeyTable, type ListingRow, nameOf, Paging } from './key-table.js';
+import { type FolderListing, type Listed, useFolder, useSearch, useSizes, type Where } from './listing.js';
 import { type Steady, useSteady } from './live.js';
 import { NewKey } from './new-key.js';
 import { atRevision, samplesOf } from './parts.js';
@@ -83,8 +83,8 @@ function FolderTable({
   steady,
 }: {
   readonly listed: Listed;
-  readonly folder: Folder;
-  readonly steady: Steady<Row>;
+  readonly folder: FolderListing;
+  readonly steady: Steady<ListingRow>;
 }): VNode {
   const { rows, gone } = steady;
   const prefixes = rows.flatMap((row) => ('prefix' in row ? [row.prefix] : []));
@@ -257,8 +257,8 @@ export function KeysPage(): VNode {
   const listed = { prefix, from: param('from'), revision };
   const resource = useFolder(listed, separators);
   const folder = resource.data;
-  const isCovered = (row: Row): boolean => folder?.next === undefined || rawOf(nameOf(row)) < rawOf(folder.next);
-  const steady = useSteady<Row>(folder?.children ?? [], {
+  const isCovered = (row: ListingRow): boolean => folder?.next === undefined || rawOf(nameOf(row)) < rawOf(folder.next);
+  const steady = useSteady<ListingRow>(folder?.children ?? [], {
     idOf,
     scope: folder?.scope ?? '',
     latest: folder?.latest ?? 0,

@@ -1,6 +1,6 @@
 /** Loads a page of a folder, the sizes of its folders, and a page of a search. Each follows the server's cursor until its page is full. */
 import { useState } from 'preact/hooks';
-import { call, type ResponseOf } from '../../common/calls.js';
+import { call, type PageResponseOf } from '../../common/calls.js';
 import { type Resource, useResource } from '../../common/resource.js';
 import type { JsonBytes } from '../../protocol/common.js';
 import type { Size } from '../../protocol/keys.js';
@@ -18,12 +18,12 @@ export interface Listed {
 }
 
 /** `scope` names the arguments, because the result for earlier arguments stays until the next arrives. */
-export type Folder = ResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
+export type FolderListing = PageResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
 
-export function useFolder({ prefix, from, revision }: Listed, separators: readonly string[]): Resource<Folder> {
+export function useFolder({ prefix, from, revision }: Listed, separators: readonly string[]): Resource<FolderListing> {
   const scope = JSON.stringify([prefix.base64, from?.base64, revision, separators]);
-  const load = async (abort: AbortSignal): Promise<Folder> => {
-    const children: Folder['children'][number][] = [];
+  const load = async (abort: AbortSignal): Promise<FolderListing> => {
+    const children: FolderListing['children'][number][] = [];
     for (let next = from; ; ) {
       const request = {
         prefix: sent(prefix),
@@ -44,7 +44,7 @@ export function useFolder({ prefix, from, revision }: Listed, separators: readon
 }
 
 export function useSizes(
-  folder: Folder,
+  folder: FolderListing,
   prefixes: readonly JsonBytes[],
   revision: number | undefined,
 ): ReadonlyMap<string, Size> | undefined {
@@ -75,7 +75,7 @@ export function useSizes(
 }
 
 export type Where = 'both' | 'keys' | 'values';
-export type Search = ResponseOf<'keys/search'> & { readonly isDone: boolean };
+export type Search = PageResponseOf<'keys/search'> & { readonly isDone: boolean };
 
 /** The resource's data grows while the search runs. */
 export function useSearch({ prefix, from, revision }: Listed, text: string, where: Where): Resource<Search> {

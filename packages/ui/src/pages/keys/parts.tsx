@@ -6,7 +6,7 @@ import { endpoint, session } from '../../common/session.js';
 import { shellWord } from '../../common/text.js';
 import { KeyText, type Samples, Status, Time } from '../../kit/index.js';
 import type { JsonBytes } from '../../protocol/common.js';
-import type { ChangeKind, Origin, Scope } from '../../protocol/keys.js';
+import type { Authorship, ChangeKind, Scope } from '../../protocol/keys.js';
 import { asParam, sent } from './bytes.js';
 
 /** One key, or all keys below a prefix. */
@@ -27,7 +27,7 @@ export function PlaceName({ place: { prefix, key } }: { readonly place: Place })
   return key === undefined && prefix.base64 === '' ? <>all keys</> : <KeyText value={key ?? prefix} wrap />;
 }
 
-export function Author({ user }: Origin): VNode {
+export function Author({ user }: Authorship): VNode {
   if (user !== undefined) return <KeyText value={user} />;
   const reason = session.value?.isAuthEnabled
     ? 'No user made this change, or the record of it has been dropped.'
@@ -39,7 +39,7 @@ export function Author({ user }: Origin): VNode {
   );
 }
 
-export function When({ dateMs }: Origin): VNode {
+export function When({ dateMs }: Authorship): VNode {
   if (dateMs !== undefined) return <Time at={dateMs} />;
   return (
     <span

@@ -6,7 +6,7 @@ import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { go, route, setParams } from '../../common/route.js';
 import { Button, Time, toast } from '../../kit/index.js';
-import type { Span } from '../../protocol/keys.js';
+import type { ReadableRevisions } from '../../protocol/keys.js';
 import { numberParam } from './bytes.js';
 import { useLive } from './live.js';
 import { type Place, paramsOf } from './parts.js';
@@ -47,7 +47,8 @@ export function PastStrip({ place, revision }: { readonly place: Place; readonly
   // The ends of the slider stand still while it is held.
   const [isHeld, setHeld] = useState(false);
   useLive(moment, !isHeld);
-  const refused = moment.error instanceof CallError ? (moment.error.details as Span | undefined) : undefined;
+  const refused =
+    moment.error instanceof CallError ? (moment.error.details as ReadableRevisions | undefined) : undefined;
   const { oldest, latest } = moment.data ?? refused ?? { oldest: revision, latest: revision };
   // Browsers limit how often a page may change its address.
   useEffect(() => {

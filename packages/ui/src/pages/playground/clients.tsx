@@ -3,7 +3,12 @@ import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { attempt, Section, Segmented, Status } from '../../kit/index.js';
-import type { PlaygroundClients, ReadConsistency, Verdict, WriteOutcome } from '../../protocol/playground.js';
+import type {
+  LinearizabilityVerdict,
+  PlaygroundClients,
+  ReadConsistency,
+  WriteOutcome,
+} from '../../protocol/playground.js';
 
 const CONSISTENCIES: readonly { readonly value: ReadConsistency; readonly label: string }[] = [
   { value: 'linearizable', label: 'Linearizable reads' },
@@ -16,7 +21,11 @@ const OUTCOMES: readonly (readonly [WriteOutcome, string, string])[] = [
   ['unknown', 'Unknown', 'These writes got no definite response. They may have been applied, or may be applied later.'],
 ];
 
-function VerdictText({ verdict: { kind, operations, violations, evidence } }: { readonly verdict: Verdict }): VNode {
+function VerdictText({
+  verdict: { kind, operations, violations, evidence },
+}: {
+  readonly verdict: LinearizabilityVerdict;
+}): VNode {
   const checked = formatCount(operations, 'operation');
   const [tone, title, text] = (
     {

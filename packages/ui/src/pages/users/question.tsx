@@ -3,7 +3,7 @@ import type { VNode } from 'preact';
 import { useState } from 'preact/hooks';
 import { useCall } from '../../common/resource.js';
 import { Field, KeyText, Loaded, Notice, Section } from '../../kit/index.js';
-import type { Action, Verdict } from '../../protocol/users.js';
+import type { AccessVerdict, Action } from '../../protocol/users.js';
 
 const QUESTIONS: readonly { readonly label: string; readonly action: Action; readonly isPrefix: boolean }[] = [
   { label: 'Read a key', action: 'read', isPrefix: false },
@@ -17,7 +17,7 @@ function Result({
   verdict: { isAllowed, roles, isJoint },
   action,
 }: {
-  readonly verdict: Verdict;
+  readonly verdict: AccessVerdict;
   readonly action: Action;
 }): VNode {
   if (!isAllowed) {

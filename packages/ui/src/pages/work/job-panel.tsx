@@ -20,7 +20,7 @@ import {
   Time,
   toast,
 } from '../../kit/index.js';
-import type { Job, JobChange, JsonText, Worker } from '../../protocol/work.js';
+import type { Job, JobChange, JobText, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, LIVE } from './parts.js';
 import { TONES, WORDS } from './queue-state.js';
 
@@ -41,7 +41,7 @@ function indented(json: string): string {
   }
 }
 
-function Json({ title, json, bytes }: JsonText & { readonly title: string }): VNode {
+function Json({ title, json, bytes }: JobText & { readonly title: string }): VNode {
   const text = useMemo(() => (json.length > DRAWN_MAX ? json : indented(json)), [json]);
   const isCut = text.length > DRAWN_MAX;
   return (

@@ -17,7 +17,7 @@ import {
   Table,
   Time,
 } from '../../kit/index.js';
-import type { Lock, Place } from '../../protocol/work.js';
+import type { Lock, LockWaiter } from '../../protocol/work.js';
 import { Countdown, emptyOf, Filter, LIVE, LIVE_LIST, namesRequest, pagerOf, program, summaryOf } from './parts.js';
 
 const KINDS: Readonly<Record<Lock['kind'], { readonly word: string; readonly holders: string }>> = {
@@ -35,7 +35,7 @@ function kindOf({ kind, count }: Lock): string {
   return kind === 'lock' || kind === 'election' ? KINDS[kind].word : `${KINDS[kind].word} for ${formatNumber(count)}`;
 }
 
-function Who({ place: { process, lease } }: { readonly place: Place }): VNode {
+function Who({ place: { process, lease } }: { readonly place: LockWaiter }): VNode {
   return process ? (
     <KeyText value={process} />
   ) : (
@@ -82,7 +82,7 @@ function columnsOf(loadedAt: number): readonly Column<Lock>[] {
 
 function Line(props: {
   readonly title: string;
-  readonly places: readonly Place[];
+  readonly places: readonly LockWaiter[];
   readonly count: number;
   readonly loadedAt: number;
 }): VNode {

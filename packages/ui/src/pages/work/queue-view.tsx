@@ -1,7 +1,7 @@
 /** One queue: its jobs by state, and its workers. */
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
-import { call, type ResponseOf } from '../../common/calls.js';
+import { call, type PageResponseOf } from '../../common/calls.js';
 import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
@@ -244,7 +244,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   );
 }
 
-function Jobs({ state, page }: { readonly state: JobState; readonly page: ResponseOf<'jobs'> }): VNode {
+function Jobs({ state, page }: { readonly state: JobState; readonly page: PageResponseOf<'jobs'> }): VNode {
   const { job, after } = route.value.params;
   const isWhole = after === undefined && page.next === undefined;
   const further = (

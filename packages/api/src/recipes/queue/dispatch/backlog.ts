@@ -19,7 +19,7 @@ const LOOKUPS_MAX = 16;
 const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
 
 /** The keys of one job. */
-export class Entry implements Ranked {
+export class BacklogJob implements Ranked {
   readonly id: string;
   /** Revision at which the job was added; 0 if only other keys have this id. */
   addedRevision = 0;
@@ -59,8 +59,8 @@ export class Entry implements Ranked {
 }
 
 /** The changes of one read or one batch of events. */
-export interface Changes {
-  readonly entries: Iterable<Entry>;
+export interface BacklogChanges {
+  readonly entries: Iterable<BacklogJob>;
   /** Marks that have outlived their job, because a process of release 0.3.0 has finished it. */
   readonly leftovers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
@@ -69,9 +69,9 @@ export interface Changes {
   readonly groups: { readonly line: string; readonly hasTurn: boolean }[];
 }
 
-type See = (changes: Changes) => Promise<void>;
+type See = (changes: BacklogChanges) => Promise<void>;
 
-function noChanges(): Changes {
+function noChanges(): BacklogChanges {
   return { entries: [], leftovers: [], claims: [], permits: [], groups: [] };
 }
 
@@ -82,12 +82,12 @@ export class Backlog {
   revision = 0;
   isPaused = false;
   /** The jobs that may be offered. An entry is taken out before it changes, because a change may alter its rank. */
-  readonly ready: ReadyJobs<Entry> = new ReadyJobs();
+  readonly ready: ReadyJobs<BacklogJob> = new ReadyJobs();
   readonly #keys: QueueKeys;
   #pageJobs: number;
-  readonly #entries = new Map<string, Entry>();
+  readonly #entries = new Map<string, BacklogJob>();
   /** The entries that must be read, because they may be ready. */
-  readonly #unknown = new Set<Entry>();
+  readonly #unknown = new Set<BacklogJob>();
   #changes = noChanges();
   /** True once a job may have no entry. */
   #isPartial = false;
@@ -108,7 +108,7 @@ export class Backlog {
   }
 
   /** Reads the present state. Call this once, before everything else. */
-  async read(store: BasicStore, call: CallOptions): Promise<Changes> {
+  async read(store: BasicStore, call: CallOptions): Promise<BacklogChanges> {
     const keys = this.#keys;
     const [claims, jobs] = await Promise.all([
       // The claims are read with their values, because etcd 3.7 leaves out the lease together with the value.
@@ -137,7 +137,7 @@ export class Backlog {
   async lookUp(store: BasicStore, call: CallOptions, see: See): Promise<void> {
     const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
     while (this.#unknown.size > 0) {
-      const entries: Entry[] = [];
+      const entries: BacklogJob[] = [];
       for (const entry of this.#unknown) if (entries.push(entry) === LOOKUPS_MAX) break;
       const jobs = await Promise.all(entries.map(({ id }) => pages.job(id)));
       for (const entry of entries)
@@ -196,7 +196,7 @@ export class Backlog {
   }
 
   /** Decides whether a job is ready, and whether its entry is kept. */
-  review(entry: Entry): void {
+  review(entry: BacklogJob): void {
     // A job that has been pruned and read again has a new entry.
     if (this.#entries.get(entry.id) !== entry) return;
     const isFree = entry.isKnown && entry.isWaiting && !entry.isBehind && !entry.isOffered;
@@ -206,9 +206,9 @@ export class Backlog {
   }
 
   /** Applies the events of whole revisions. */
-  apply(events: readonly WatchEvent[], revision: number): Changes {
+  apply(events: readonly WatchEvent[], revision: number): BacklogChanges {
     if (this.ready.size > this.#readyMax) this.#shorten();
-    const changed = new Set<Entry>();
+    const changed = new Set<BacklogJob>();
     let hasPauseChanged = false;
     for (const { type, keyValue } of events) {
       const entry = this.#see(stateOf(keyValue), type === 'put');
@@ -219,7 +219,7 @@ export class Backlog {
   }
 
   /** Drops an entry that has no keys left, or that is far from the front. */
-  prune(entry: Entry): void {
+  prune(entry: BacklogJob): void {
     if (entry.isOffered || (entry.claim ?? entry.alone ?? entry.shared) !== undefined || this.#unknown.has(entry))
       return;
     if (entry.isKnown && (entry.addedRevision > 0 || entry.isHeldBack)) {
@@ -234,7 +234,7 @@ export class Backlog {
   /** Moves the horizon back, so that about one page of jobs is ready. */
   #shorten(): void {
     const ready = this.ready.sorted();
-    const { priority, rankRevision } = ready[this.#pageJobs - 1] as Entry;
+    const { priority, rankRevision } = ready[this.#pageJobs - 1] as BacklogJob;
     const horizon = { priority, rankRevision: rankRevision + 1 };
     if (this.#horizon === undefined || byPriorityAndAge(horizon, this.#horizon) < 0) this.#horizon = horizon;
     this.#isPartial = true;
@@ -243,17 +243,17 @@ export class Backlog {
   }
 
   /** Makes the entry for the keys of a job in a page, unless the job has one. */
-  #admit(job: readonly KeyState[]): Entry | undefined {
+  #admit(job: readonly KeyState[]): BacklogJob | undefined {
     const id = this.#keys.parse(job[0]?.key ?? '')?.id;
     if (id === undefined || this.#entries.has(id)) return undefined;
-    const entry = new Entry(id, true);
+    const entry = new BacklogJob(id, true);
     this.#entries.set(id, entry);
     for (const found of job) this.#see(found, true);
     return entry;
   }
 
   /** Completes a change of `some` entries, or of all. */
-  #changed(revision: number, some: Iterable<Entry> | undefined): Changes {
+  #changed(revision: number, some: Iterable<BacklogJob> | undefined): BacklogChanges {
     this.revision = revision;
     const entries = some ?? [...this.#entries.values()];
     for (const entry of entries) {
@@ -267,7 +267,7 @@ export class Backlog {
     return changes;
   }
 
-  #see(found: KeyState, exists: boolean): Entry | 'pause' | undefined {
+  #see(found: KeyState, exists: boolean): BacklogJob | 'pause' | undefined {
     if (found.key === this.#keys.paused) {
       this.isPaused = exists;
       return 'pause';
@@ -279,7 +279,7 @@ export class Backlog {
     }
     let entry = this.#entries.get(name.id);
     if (entry === undefined) {
-      entry = new Entry(name.id, !this.#isPartial);
+      entry = new BacklogJob(name.id, !this.#isPartial);
       this.#entries.set(name.id, entry);
     }
     this.ready.delete(entry);
@@ -302,14 +302,14 @@ export class Backlog {
     }
   }
 
-  #claim(entry: Entry, found: KeyState | undefined): void {
+  #claim(entry: BacklogJob, found: KeyState | undefined): void {
     const { id, claim } = entry;
     if (claim !== undefined) this.#changes.claims.push({ id, revision: 0, lease: claim.lease });
     if (found !== undefined) this.#changes.claims.push({ id, revision: found.createRevision, lease: found.lease });
     entry.claim = found;
   }
 
-  #record(entry: Entry, { kind, priority }: KeyName, found: KeyState | undefined): void {
+  #record(entry: BacklogJob, { kind, priority }: KeyName, found: KeyState | undefined): void {
     if (kind === 'jobs') {
       entry.addedRevision = found?.createRevision ?? 0;
       entry.modRevision = found?.modRevision ?? 0;
@@ -327,13 +327,13 @@ export class Backlog {
     }
   }
 
-  #rank(entry: Entry, mark: KeyState | undefined, priority: number): void {
+  #rank(entry: BacklogJob, mark: KeyState | undefined, priority: number): void {
     entry.ranked = mark;
     entry.priority = priority;
   }
 
   /** Drops the marks that belong to an earlier job. A claim may fail until they are deleted, and that deletion counts as a change. */
-  #dropLeftovers(entry: Entry): void {
+  #dropLeftovers(entry: BacklogJob): void {
     const { ranked, alone, shared, addedRevision } = entry;
     const isLeft = (revision: number): boolean => addedRevision === 0 || revision < addedRevision;
     if (ranked !== undefined && addedRevision === 0) {

@@ -8,7 +8,7 @@ import type { DispatchRequest, JobOffer, JobRevision, MessageInit } from '@quora
 import type { Applicant } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
 import { crashesOf } from '../keys.js';
-import type { Backlog, Changes, Entry } from './backlog.js';
+import type { Backlog, BacklogChanges, BacklogJob } from './backlog.js';
 import { Permits } from './permits.js';
 
 /** Milliseconds after which an unused offer lapses, because its worker may be frozen. The check takes up to half as long again. */
@@ -19,7 +19,7 @@ const SPREAD_PER_OFFER = 64;
 const WORKERS_PER_RECORD = 8;
 
 interface Offer {
-  readonly entry: Entry;
+  readonly entry: BacklogJob;
   readonly worker: Applicant;
   readonly permit: number;
   readonly madeMs: number;
@@ -85,7 +85,7 @@ export class Dealer {
     this.#respond();
   }
 
-  see({ entries, claims, permits }: Changes): void {
+  see({ entries, claims, permits }: BacklogChanges): void {
     const spreadMax = SPREAD_PER_OFFER * this.#offers.size;
     for (const { id, revision, lease } of claims) {
       const [worker, offer] = [this.#byLease.get(lease), this.#offers.get(id)];
@@ -160,7 +160,7 @@ export class Dealer {
   }
 
   /** Returns the first ready job, or after lost races, another of the same priority. */
-  #next(): Entry | undefined {
+  #next(): BacklogJob | undefined {
     const { ready, isPaused } = this.#backlog;
     const first = isPaused ? undefined : ready.at(0);
     if (first === undefined || this.#spread === 0) return first;

@@ -12,7 +12,7 @@ import { op, when } from '../../../store/operations.js';
 import { commit } from '../../reserve.js';
 import { isGap, isRetryable, persist } from '../../retry.js';
 import { type KeyState, QueueKeys } from '../keys.js';
-import { Backlog, type Changes } from './backlog.js';
+import { Backlog, type BacklogChanges } from './backlog.js';
 import { Dealer } from './dealer.js';
 import { Groups } from './groups.js';
 
@@ -109,14 +109,14 @@ export class Dispatcher {
   /** Reads what the backlog lacks of a long queue. The workers go on meanwhile, and the events wait. */
   async #readMore(): Promise<void> {
     const [store, backlog, signal] = [this.#store, this.#backlog, this.ended];
-    const see = (changes: Changes): Promise<void> => this.#see(changes);
+    const see = (changes: BacklogChanges): Promise<void> => this.#see(changes);
     await persist(store, signal, async () => {
       await backlog.lookUp(store, { signal }, see);
       while (backlog.isLacking) await backlog.extend(store, { signal }, see);
     });
   }
 
-  async #see(changes: Changes): Promise<void> {
+  async #see(changes: BacklogChanges): Promise<void> {
     const { groups, leftovers } = changes;
     this.#dealer.see(changes);
     for (const { line, hasTurn } of groups) this.#groups.see(line, hasTurn);

@@ -31,7 +31,7 @@ const PASSED_PAGES_MAX = 8;
 const FOLLOWED_PRIORITIES_MAX = 16;
 
 /** Jobs of one priority, from one revision up to another. */
-export interface Page {
+export interface JobPage {
   /** The keys of each job that has no delay: its own, and its mark. A mark may have outlived its job. */
   readonly jobs: readonly (readonly KeyState[])[];
   /** Revision from which the next page begins; undefined for the last page. */
@@ -95,7 +95,7 @@ export class Pages {
   }
 
   /** Reads the oldest jobs of a priority, from a revision on. `priorities` is the result of priorities(). */
-  async page(priority: number, from: number, priorities: readonly number[]): Promise<Page> {
+  async page(priority: number, from: number, priorities: readonly number[]): Promise<JobPage> {
     const lower = priority === 0 ? priorities.filter((each) => each < 0) : [];
     const canFollow = lower.length <= FOLLOWED_PRIORITIES_MAX && priorities.length < this.#size;
     const delays = await this.#passed([this.#keys.of('delays', ''), this.#keys.behind('')]);
@@ -130,7 +130,7 @@ export class Pages {
     return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
   }
 
-  async #pageOf(priority: number, { found, more }: Sorted, passed: Passed, mayHaveLower: boolean): Promise<Page> {
+  async #pageOf(priority: number, { found, more }: Sorted, passed: Passed, mayHaveLower: boolean): Promise<JobPage> {
     const keys = this.#keys;
     const [first, last] = [found[0], found.at(-1)].map((state) => state && rankRevisionOf(priority, state));
     if (first === undefined || last === undefined) return { jobs: [], next: undefined };

@@ -1,0 +1,48 @@
+/** Checks that the name of an exported type, interface or class has one meaning in all packages. */
+
+/** The names that several packages export, by those packages. */
+const SHARED: Readonly<Record<string, string>> = {
+  // One thing, seen from several layers or from both ends of a connection.
+  'api client': 'DeleteOptions DeleteResult GrantOptions Leases PutOptions ScanOptions SetResult TimeToLiveOptions Txn',
+  'api client replica': 'CallOptions GetOptions Kv PutResult RangeOptions ReadOptions',
+  'api client store': 'WatchOptions',
+  'api client ui': 'Lease',
+  'api replica': 'Bytes Clock CloseOptions Outcome RangeResult Selecting',
+  'api replica store': 'KeyValue',
+  'api store': 'KeyRange Store WatchEvent',
+  'api ui': 'Job JobState Lock Run Schedule',
+  'archive replica': 'Branch Timeline',
+  'client grpc': 'CallOwner Connection ConnectionOwner Metadata Receiver ReceiverOwner RequestHead Sender',
+  'client replica': 'Cluster Consistency FrameError MemberInfo TlsOptions',
+  'client server': 'Renewals',
+  'client store ui': 'Permission',
+  'integrations integrations': 'SessionStore',
+  'replica ui': 'CheckResult Histogram Leadership',
+  'server ui': 'CallError Problem Scope',
+  'store ui': 'Difference Hit User',
+  // Different things whose names are public.
+  'api proto': 'Codec',
+  'api simulator store': 'Operation',
+  'raft replica store ui': 'Role',
+  'replica simulator': 'Caller',
+};
+
+const EXPORTED = /^export (?:abstract )?(?:type|interface|class) (\w+)/gm;
+/** The packages' sources, except the messages whose names etcd has chosen. */
+const CHECKED = /^packages\/(?!proto\/src\/messages\/)[^/]+\/src\//;
+
+export function checkTypeNames(files: readonly string[], read: (file: string) => string): readonly string[] {
+  const filesByName = new Map<string, readonly string[]>();
+  for (const file of files.filter((one) => CHECKED.test(one))) {
+    for (const [, name = ''] of read(file).matchAll(EXPORTED)) {
+      filesByName.set(name, [...(filesByName.get(name) ?? []), file]);
+    }
+  }
+  const problems: string[] = [];
+  for (const [name, exporters] of filesByName) {
+    const packages = exporters.map((file) => file.split('/')[1] ?? '').toSorted();
+    if (exporters.length === 1 || SHARED[packages.join(' ')]?.split(/\s+/).includes(name) === true) continue;
+    problems.push(`${exporters.join(', ')}: each exports a type ${name}. Rename one, or see tools/type-names.ts`);
+  }
+  return problems;
+}
