@@ -1,13 +1,13 @@
 /**
  * Measures Quorate beside etcd: the figures of the README and of docs/reference/benchmarks.md, which explains the method.
  *
- *     node bench/dist/etcd/main.js [--write] [--rounds 3] [--scale 1] [--minutes 12.5]
+ *     node bench/dist/etcd/main.js [--write] [--rounds 5] [--scale 1]
  *     node bench/dist/etcd/main.js --rows 'serializable read, 64'
  *
  * --write     puts the tables into both pages, besides printing them
  * --rows      measures only throughput, for the rows whose names match this regular expression (throughput.ts)
- * --scale     multiplies the durations, the number of failovers and the number of listed keys
- * --minutes   the time limit. Measurements that no longer fit are skipped, and the last rounds of the throughput go first
+ * --rounds    how often each row of throughput and each fault is measured
+ * --scale     multiplies the durations and the number of listed keys
  *
  * A measurement that fails is left out, and the exit code is then 1. bench/results/etcd.json and the pages are updated after every
  * measurement, so an interruption loses little.
@@ -15,6 +15,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
+import { buildGoClient } from '../load/callers.js';
 import { machine, requireTools, today, versionOf } from './cluster.js';
 import { LIST, measureRound } from './heavy.js';
 import { measureLoneRequests } from './lone-requests.js';
@@ -26,26 +27,23 @@ import { measureThroughput, rowsOf } from './throughput.js';
 
 const RESULTS = path.join(ROOT, 'bench', 'results', 'etcd.json');
 const PAGES = ['docs/reference/benchmarks.md', 'README.md'];
-const FAILOVERS = 3;
 const LONE_SECONDS = 30;
 const LISTED_KEYS = 1_000_000;
 const LISTS = 3;
 /** Time limits for one system's part of a measurement, in seconds. They only end a measurement that is stuck. */
-const TIMEOUTS = { throughput: 35, failover: 90, lone: 60, list: 180 } as const;
+const TIMEOUTS = { throughput: 90, failover: 60, lone: 60, list: 180 } as const;
 
 const { values } = parseArgs({
   options: {
     write: { type: 'boolean', default: false },
     rows: { type: 'string' },
-    rounds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '5' },
     scale: { type: 'string', default: '1' },
-    minutes: { type: 'string', default: '12.5' },
   },
 });
 const rows = rowsOf(values.rows);
 const rounds = Math.ceil(positive('rounds', values.rounds));
 const scale = positive('scale', values.scale);
-const deadlineMs = positive('minutes', values.minutes) * 60_000;
 if (values.write && values.rows !== undefined) throw new Error('--write needs all published rows: leave out --rows');
 
 /** Refuses an etcd that Go compiled without optimization, such as the one that the tests build, because it would flatter Quorate. */
@@ -80,10 +78,6 @@ function pages(): (readonly [string, string])[] {
 
 /** Runs one measurement and saves the results. A failure is only noted, so that the other measurements still run. */
 async function attempt(name: string, measure: () => Promise<void>): Promise<void> {
-  if (performance.now() >= deadlineMs) {
-    problems.push(`${name}: skipped, because the time was up`);
-    return;
-  }
   console.error(`${Math.round(performance.now() / 1000)} s: ${name}`);
   try {
     await measure();
@@ -98,7 +92,7 @@ async function attempt(name: string, measure: () => Promise<void>): Promise<void
 }
 
 function timeoutMs(kind: keyof typeof TIMEOUTS): number {
-  return Math.ceil(Math.max(1, Math.min(TIMEOUTS[kind] * 1000 * Math.max(1, scale), deadlineMs - performance.now())));
+  return Math.ceil(TIMEOUTS[kind] * 1000 * Math.max(1, scale));
 }
 
 /** Measures both systems. The order changes with each round, because the first system's load may slow down the second. */
@@ -110,8 +104,6 @@ async function inTurns<T>(round: number, measure: (name: SystemName) => Promise<
 
 async function throughputRound(round: number): Promise<void> {
   for (const row of rows) {
-    // The table states each row's number of rounds, so a later round that no longer fits is no failure.
-    if (round > 1 && deadlineMs - performance.now() < TIMEOUTS.throughput * 1000) return;
     await attempt(`${row.name}, round ${round}`, async () => {
       const pair = await inTurns(round, (name) => measureThroughput(name, row, scale, timeoutMs('throughput')));
       results.throughput[row.name] = [...(results.throughput[row.name] ?? []), pair];
@@ -122,8 +114,10 @@ async function throughputRound(round: number): Promise<void> {
 async function waits(): Promise<void> {
   for (const fault of FAULTS) {
     await attempt(fault, async () => {
-      const trials = Math.ceil(FAILOVERS * scale);
-      results.failover[fault] = await inTurns(1, (name) => measureLoss(name, fault, trials, timeoutMs('failover')));
+      buildGoClient();
+      results.failover[fault] = await inTurns(1, (name) =>
+        measureLoss(name, fault, rounds, rounds * timeoutMs('failover')),
+      );
     });
   }
   await attempt('lone requests', async () => {
@@ -137,9 +131,8 @@ async function waits(): Promise<void> {
 
 // A page without markers must fail now, not after the first measurement.
 pages();
-await throughputRound(1);
 if (values.rows === undefined) await waits();
-for (let round = 2; round <= rounds; round++) await throughputRound(round);
+for (let round = 1; round <= rounds; round++) await throughputRound(round);
 
 const { summary: _, ...details } = sections(results, rows);
 console.log(

@@ -1,105 +1,90 @@
 /**
- * Measures what a Node.js program notices when one of three members is killed or frozen: Quorate with connect(), beside etcd with the
- * client `etcd3`. Both clients have their default options and all three endpoints, the failing member first.
+ * Measures what programs notice when one of three members is killed or frozen. All clients run at once, so they meet the same fault.
  *
- * Sixteen callers each put their own key, one put after another. A wait lasts from one success to the next, so quick rejections do not
- * shorten it. A key's version counts its puts, which shows any put that was applied twice. Both clusters have an election timeout of 500 ms.
+ * A wait lasts from one success of a caller to its next, so quick rejections do not shorten it.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
-import type { Store } from '@quorate/api';
-import { Etcd3 } from 'etcd3';
-import { programOf } from '../jobs/quorate.js';
+import { waitUntil } from '@quorate/testkit';
+import { CALLERS, connectedCallers, goCallers, type StartCallers } from '../load/callers.js';
 import { leaderMember, withCluster } from './cluster.js';
-import { ROOT, type System, type SystemName } from './systems.js';
+import { SYSTEMS, type System, type SystemName } from './systems.js';
 
-export const FAULTS = ['leader, killed', 'follower, killed', 'leader, frozen', 'follower, frozen'] as const;
+export const FAULTS = ['leader killed', 'leader frozen', 'follower killed'] as const;
 export type Fault = (typeof FAULTS)[number];
 
-const CALLERS = 16;
-const WARM_UP_MS = 1_500;
-/** Milliseconds after which a member that is still frozen thaws, because `etcd3` has no deadline. */
-const FAULT_MS_MAX = 15_000;
-const POLL_MS = 100;
-const FLAGS = { 'heartbeat-interval': '100', 'election-timeout': '500' };
-
 interface Client {
-  put(key: string): Promise<unknown>;
-  versionOf(key: string): Promise<number>;
-  close(): Promise<void> | void;
+  readonly name: string;
+  readonly systems: readonly SystemName[];
+  readonly start: StartCallers;
 }
 
+/**
+ * The README's client. When a follower of etcd forwards a put to a dead leader, the put waits for its deadline. With a deadline below
+ * the election timeout, the wait is mostly the cluster's own.
+ */
+export const SUMMARY_CLIENT = 'Go, deadline of 0.5 s';
+export const CLIENTS: readonly Client[] = [
+  { name: SUMMARY_CLIENT, systems: SYSTEMS, start: goCallers(500) },
+  { name: 'Go, deadline of 5 s', systems: SYSTEMS, start: goCallers(5_000) },
+  { name: '`connect()`', systems: ['quorate'], start: connectedCallers },
+];
+
+const WARM_UP_MS = 1_500;
+/** A response that was already on its way says nothing about the fault, so only a success after this time shows a recovery. */
+const RECOVERY_MS_MIN = 1_000;
+const RECOVERY_MS_MAX = 40_000;
+
+/** The effect of one fault on the callers of one client. */
 export interface Loss {
+  readonly client: string;
   longestMs: number;
-  rejected: number;
-  doubled: number;
+  failed: number;
 }
 
-async function clientOf(name: SystemName, hosts: string[]): Promise<Client> {
-  if (name === 'etcd') {
-    const etcd = new Etcd3({ hosts });
-    return {
-      put: (key) => etcd.put(key).value('').exec(),
-      versionOf: async (key) => Number((await etcd.get(key).exec()).kvs[0]?.version ?? 0),
-      close: () => etcd.close(),
-    };
-  }
-  const library = (await import(pathToFileURL(programOf(ROOT, 'client')).href)) as {
-    connect(endpoints: string[]): Promise<Store>;
-  };
-  const store = await library.connect(hosts);
-  return {
-    put: (key) => store.kv.put(key, ''),
-    versionOf: async (key) => (await store.kv.get(key))?.version ?? 0,
-    close: () => store.close(),
-  };
-}
-
-async function measure(system: System, fault: Fault, prefix: string): Promise<Loss> {
-  const signal = fault.endsWith('killed') ? 'SIGKILL' : 'SIGSTOP';
+async function measure(system: System, fault: Fault): Promise<Loss[]> {
   const leader = await leaderMember(system);
   const victim = fault.startsWith('leader') ? leader : (system.members.find((member) => member !== leader) ?? leader);
-  const hosts = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
-  const client = await clientOf(system.name, hosts);
-  const round = { longestMs: 0, rejected: 0, doubled: 0 };
-  const over = new AbortController();
-  const callers = Array.from({ length: CALLERS }, (_, at) => ({ key: `${prefix}/${at}`, calls: 0, servedMs: 0 }));
-  const running = callers.map(async (caller) => {
-    for (caller.servedMs = performance.now(); !over.signal.aborted; caller.calls += 1) {
-      try {
-        await client.put(caller.key);
-        round.longestMs = Math.max(round.longestMs, performance.now() - caller.servedMs);
-        caller.servedMs = performance.now();
-      } catch {
-        round.rejected += 1;
-        await sleep(1);
-      }
-    }
-  });
-  await sleep(WARM_UP_MS);
-  const [{ pid }, faultMs] = [victim, performance.now()];
-  round.longestMs = 0;
-  process.kill(pid, signal);
-  // A response that was already on its way says nothing about the fault.
-  const hasRecovered = (): boolean => callers.every(({ servedMs }) => servedMs > faultMs + WARM_UP_MS);
-  while (!hasRecovered() && performance.now() < faultMs + FAULT_MS_MAX) await sleep(POLL_MS);
-  over.abort();
-  if (signal === 'SIGSTOP') process.kill(pid, 'SIGCONT');
-  await Promise.all(running);
-  if (signal === 'SIGKILL') {
+  const endpoints = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
+  let faultMs: number | undefined;
+  const clients = await Promise.all(
+    CLIENTS.filter(({ systems }) => systems.includes(system.name)).map(async ({ name, start }) => {
+      const loss = { client: name, longestMs: 0, failed: 0 };
+      const servedMs = Array.from({ length: CALLERS }, () => 0);
+      const stop = await start(endpoints, (caller, hasSucceeded) => {
+        const lastMs = servedMs[caller] ?? 0;
+        if (faultMs !== undefined) {
+          // A caller that has recovered counts no further, or a client's figures would depend on how long the others take.
+          if (lastMs > faultMs + RECOVERY_MS_MIN) return;
+          loss.longestMs = Math.max(loss.longestMs, performance.now() - lastMs);
+          if (!hasSucceeded) loss.failed += 1;
+        }
+        if (hasSucceeded) servedMs[caller] = performance.now();
+      });
+      return { loss, servedMs, stop };
+    }),
+  );
+  const allServedAfter = (ms: number): Promise<unknown> =>
+    waitUntil(() => clients.every(({ servedMs }) => Math.min(...servedMs) > ms), 'every caller is served', {
+      timeoutMs: RECOVERY_MS_MAX,
+    });
+  try {
+    await allServedAfter(0);
+    await sleep(WARM_UP_MS);
+    faultMs = performance.now();
+    process.kill(victim.pid, fault.endsWith('killed') ? 'SIGKILL' : 'SIGSTOP');
+    await allServedAfter(faultMs + RECOVERY_MS_MIN);
+  } finally {
     await victim.stop('SIGKILL');
-    victim.start();
+    await Promise.all(clients.map(({ stop }) => stop()));
   }
-  await leaderMember(system);
-  for (const { key, calls } of callers) round.doubled += Math.max(0, (await client.versionOf(key)) - calls);
-  await client.close();
-  return round;
+  victim.start();
+  return clients.map(({ loss }) => loss);
 }
 
 export function measureLoss(name: SystemName, fault: Fault, trials: number, timeoutMs: number): Promise<Loss[]> {
-  return withCluster(name, { flags: FLAGS, timeoutMs }, async (system) => {
+  return withCluster(name, { timeoutMs }, async (system) => {
     const losses: Loss[] = [];
-    while (losses.length < trials) losses.push(await measure(system, fault, String(losses.length)));
+    for (let trial = 0; trial < trials; trial++) losses.push(...(await measure(system, fault)));
     return losses;
   });
 }

@@ -1,19 +1,19 @@
 /** Formats the results of main.ts as Markdown, and inserts them between the markers of a page. */
 import { cell, type Measured } from './heavy.js';
 import type { LoneFigures } from './lone-requests.js';
-import { FAULTS, type Fault, type Loss } from './member-loss.js';
+import { CLIENTS, FAULTS, type Fault, type Loss, SUMMARY_CLIENT } from './member-loss.js';
 import { median, medianAndRange, shown } from './statistics.js';
 import { SYSTEMS, type SystemName } from './systems.js';
-import { type Figures, type Row, SUMMARY_ROWS, type Throughput } from './throughput.js';
+import { type Figures, type Row, SUMMARY_ROWS } from './throughput.js';
 
 export type Pair<T> = Readonly<Record<SystemName, T>>;
 
-/** Everything measured so far. A measurement that failed or was skipped is absent. */
+/** Everything measured so far. A measurement that failed is absent. */
 export interface Results {
   /** The machine, the versions and the date. */
   readonly setup: string;
   /** The rounds of each row, by the row's name. */
-  readonly throughput: Record<string, Pair<Throughput>[]>;
+  readonly throughput: Record<string, Pair<Figures>[]>;
   readonly failover: Partial<Record<Fault, Pair<readonly Loss[]>>>;
   readonly listedKeys: number;
   list?: Pair<readonly Measured[]>;
@@ -21,7 +21,6 @@ export interface Results {
 }
 
 const MISSING = 'not measured';
-const STAGES = ['cold', 'warm'] as const;
 
 /** Formats a table. A row with too few cells is filled up with MISSING. */
 export function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
@@ -38,7 +37,7 @@ function both<T>(pair: Pair<T> | undefined, format: (value: T) => string): strin
 function lines(
   results: Results,
   rows: readonly Row[],
-  cells: (rounds: readonly Pair<Throughput>[]) => string[],
+  cells: (rounds: readonly Pair<Figures>[]) => string[],
 ): string[][] {
   return rows.map(({ name }) => {
     const rounds = results.throughput[name];
@@ -47,55 +46,65 @@ function lines(
 }
 
 /** Returns the medians of a figure, for etcd and for Quorate. */
-function medians(
-  rounds: readonly Pair<Throughput>[],
-  stage: keyof Throughput,
-  figure: keyof Figures,
-  digits = 0,
-): string[] {
-  return SYSTEMS.map((name) => shown(median(rounds.map((round) => round[name][stage][figure])), digits));
+function medians(rounds: readonly Pair<Figures>[], figure: keyof Figures, digits = 0): string[] {
+  return SYSTEMS.map((name) => shown(median(rounds.map((round) => round[name][figure])), digits));
 }
 
-function ratio(rounds: readonly Pair<Throughput>[], stage: keyof Throughput): string {
+function rates(rounds: readonly Pair<Figures>[] | undefined): string[] {
+  if (rounds === undefined) return [];
+  return SYSTEMS.map((name) => medianAndRange(rounds.map((round) => round[name].perSecond)));
+}
+
+function ratio(rounds: readonly Pair<Figures>[]): string {
   return medianAndRange(
-    rounds.map(({ etcd, quorate }) => quorate[stage].perSecond / etcd[stage].perSecond),
+    rounds.map(({ etcd, quorate }) => quorate.perSecond / etcd.perSecond),
     1,
   );
 }
 
 export function throughputTables(results: Results, rows: readonly Row[]): string {
-  const rates = table(
-    ['requests per second', ...STAGES.flatMap((stage) => [`${stage}: etcd`, 'Quorate', 'ratio']), 'rounds'],
-    lines(results, rows, (rounds) => [
-      ...STAGES.flatMap((stage) => [...medians(rounds, stage, 'perSecond'), ratio(rounds, stage)]),
-      String(rounds.length),
-    ]),
+  const speeds = table(
+    ['requests per second', 'etcd', 'Quorate', 'ratio', 'rounds'],
+    lines(results, rows, (rounds) => [...rates(rounds), ratio(rounds), String(rounds.length)]),
   );
   const costs = table(
-    ['warm', 'median ms: etcd', 'Quorate', 'p99 ms: etcd', 'Quorate', 'CPU µs per request: etcd', 'Quorate'],
+    ['', 'median ms: etcd', 'Quorate', 'p99 ms: etcd', 'Quorate', 'CPU µs per request: etcd', 'Quorate'],
     lines(results, rows, (rounds) => [
-      ...medians(rounds, 'warm', 'p50Ms', 2),
-      ...medians(rounds, 'warm', 'p99Ms', 2),
-      ...medians(rounds, 'warm', 'cpuMicros'),
+      ...medians(rounds, 'p50Ms', 2),
+      ...medians(rounds, 'p99Ms', 2),
+      ...medians(rounds, 'cpuMicros'),
     ]),
   );
-  return `${rates}\n\n${costs}`;
+  return `${speeds}\n\n${costs}`;
 }
 
-function waitsOf(losses: readonly Loss[]): number[] {
-  return losses.map(({ longestMs }) => longestMs);
+/** Returns a figure of one client, at etcd and at Quorate. A cell is empty if the client does not run against that system. */
+function lossCells(pair: Pair<readonly Loss[]> | undefined, client: string, figure: 'longestMs' | 'failed'): string[] {
+  return both(pair, (losses) => {
+    const values = losses.filter((loss) => loss.client === client).map((loss) => loss[figure]);
+    return values.length === 0 ? '' : medianAndRange(values);
+  });
 }
 
-function totalOf(field: 'rejected' | 'doubled'): (losses: readonly Loss[]) => string {
-  return (losses) => shown(losses.reduce((total, loss) => total + loss[field], 0));
+function failoverTable({ failover }: Results): string {
+  const row = (fault: Fault, client: string): string[] => [
+    fault,
+    client,
+    ...lossCells(failover[fault], client, 'longestMs'),
+    ...lossCells(failover[fault], client, 'failed'),
+  ];
+  return table(
+    ['fault', 'client', 'longest wait, ms: etcd', 'Quorate', 'failed puts: etcd', 'Quorate'],
+    FAULTS.flatMap((fault) => CLIENTS.map(({ name }) => row(fault, name))),
+  );
 }
 
 /** The README's table. It shows where Quorate is behind, too. */
 function summary({ throughput, failover, lone }: Results): string {
-  const puts = (stage: keyof Throughput): string[] => {
-    const rounds = throughput[SUMMARY_ROWS[stage].name];
-    return rounds === undefined ? [] : medians(rounds, stage, 'perSecond');
-  };
+  const wait = (fault: Fault): string[] => [
+    `longest wait, ${fault}, ms`,
+    ...lossCells(failover[fault], SUMMARY_CLIENT, 'longestMs'),
+  ];
   const idle = (figure: 'putMs' | 'residentMB', digits: number): string[] =>
     SYSTEMS.flatMap((system) => {
       const found = lone?.find(({ name }) => name.toLowerCase() === system);
@@ -104,13 +113,10 @@ function summary({ throughput, failover, lone }: Results): string {
   return table(
     ['three members', 'etcd', 'Quorate'],
     [
-      ['puts of random keys a second, 64 at once, after warm-up', ...puts('warm')],
-      ['puts in the first second after a start, one at a time', ...puts('cold')],
+      ...Object.entries(SUMMARY_ROWS).map(([title, { name }]) => [title].concat(rates(throughput[name]))),
       ['a lone put, one a second, ms', ...idle('putMs', 1)],
-      [
-        "a program's longest wait when the leader is killed, ms",
-        ...both(failover['leader, killed'], (losses) => shown(median(waitsOf(losses)))),
-      ],
+      wait('leader killed'),
+      wait('leader frozen'),
       ['memory of an idle member, MB', ...idle('residentMB', 0)],
     ],
   );
@@ -118,24 +124,12 @@ function summary({ throughput, failover, lone }: Results): string {
 
 /** Returns the text for each marker of the pages. */
 export function sections(results: Results, rows: readonly Row[]): Readonly<Record<string, string>> {
-  const { setup, failover, list, listedKeys, lone } = results;
+  const { setup, list, listedKeys, lone } = results;
   return {
     summary: summary(results),
     setup,
     throughput: throughputTables(results, rows),
-    failover: table(
-      [
-        'failing member',
-        ...['longest wait, ms', 'calls rejected', 'puts doubled'].flatMap((name) => [`${name}: etcd`, 'Quorate']),
-      ],
-      FAULTS.map((fault) =>
-        ([fault] as string[]).concat(
-          both(failover[fault], (losses) => medianAndRange(waitsOf(losses))),
-          both(failover[fault], totalOf('rejected')),
-          both(failover[fault], totalOf('doubled')),
-        ),
-      ),
-    ),
+    failover: failoverTable(results),
     lone: table(
       ['', 'put, ms', 'read, ms', 'memory of a member, MB'],
       lone?.map(({ name, putMs, readMs, residentMB }) => [

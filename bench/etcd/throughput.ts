@@ -1,17 +1,18 @@
 /**
  * Measures throughput. Every row gets a new cluster, so that its figures do not depend on the rows that ran before it.
  *
- * The same load runs in three stages: for the cold figures, as a warm-up, and for the warm figures. docs/reference/benchmarks.md
- * gives the durations too.
+ * docs/reference/benchmarks.md gives the durations and the flags too.
  */
 import type { LoadResult } from '../load/h2load.js';
-import { PUTS, RANDOM_PUTS, RANGES, READS, WORKLOADS, type Workload } from '../load/workloads.js';
+import { MIXED, RANDOM_PUTS, WORKLOADS, type Workload } from '../load/workloads.js';
 import { leaderMember, withCluster } from './cluster.js';
 import type { System, SystemMember, SystemName, SystemOptions } from './systems.js';
 import { loginAsNewUser } from './users.js';
 
 /** Seconds of each stage. */
-const DURATIONS = { cold: 1, warmUp: 3, warmUpMax: 9, warm: 1.5 } as const;
+const DURATIONS = { warmUp: 3, warmUpMax: 9, round: 20 } as const;
+/** With these flags, a round also pays for snapshots and compaction, as a cluster does in the long run. The count is etcd's default. */
+const FLAGS = { 'snapshot-count': '10000', 'auto-compaction-retention': '10s' };
 /** V8 optimizes a function after a number of calls, so a warm-up with a low rate is extended until it has this many requests. */
 const WARM_UP_REQUESTS = 5_000;
 
@@ -31,20 +32,14 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
   return { name, workload, inFlight, security };
 }
 
-/** The README's row for each stage. */
-export const SUMMARY_ROWS: Readonly<Record<'warm' | 'cold', Row>> = {
-  warm: rowOf(RANDOM_PUTS, 64),
-  cold: rowOf(PUTS, 1),
+/** The README's rows, by their names there. */
+export const SUMMARY_ROWS: Readonly<Record<string, Row>> = {
+  'puts a second, 64 at once': rowOf(RANDOM_PUTS, 64),
+  'calls a second, 90 % reads, 64 at once, with TLS': rowOf(MIXED, 64, 'TLS'),
 };
 
 /** The rows of docs/reference/benchmarks.md. */
-const PUBLISHED_ROWS: readonly Row[] = [
-  SUMMARY_ROWS.warm,
-  ...[PUTS, READS].flatMap((workload) => IN_FLIGHT.map((inFlight) => rowOf(workload, inFlight))),
-  rowOf(RANGES, 64),
-  ...[PUTS, READS].map((workload) => rowOf(workload, 64, 'users')),
-  ...[PUTS, READS, RANGES].map((workload) => rowOf(workload, 64, 'TLS')),
-];
+const PUBLISHED_ROWS: readonly Row[] = [rowOf(RANDOM_PUTS, 1), ...Object.values(SUMMARY_ROWS)];
 
 /** Returns all rows whose name matches the regular expression, or the published rows if there is none. */
 export function rowsOf(pattern: string | undefined): readonly Row[] {
@@ -99,16 +94,10 @@ export async function warmUp(run: Run, scale = 1): Promise<void> {
     calls += (await run(scale)).calls;
 }
 
-export interface Throughput {
-  readonly cold: Figures;
-  readonly warm: Figures;
-}
-
 /** Measures a row once. `scale` multiplies all durations. */
-export function measureThroughput(name: SystemName, row: Row, scale: number, timeoutMs: number): Promise<Throughput> {
-  return withRow(name, row, { timeoutMs }, async (run) => {
-    const cold = await run(DURATIONS.cold * scale);
+export function measureThroughput(name: SystemName, row: Row, scale: number, timeoutMs: number): Promise<Figures> {
+  return withRow(name, row, { flags: FLAGS, timeoutMs }, async (run) => {
     await warmUp(run, scale);
-    return { cold, warm: await run(DURATIONS.warm * scale) };
+    return await run(DURATIONS.round * scale);
   });
 }

@@ -132,10 +132,11 @@ async function renewUntil(end: number, connection: LoadConnection, origin: strin
   return latencies;
 }
 
-export const PUTS: Workload = repeated('put', 1, PUT, PutRequest.encode({ key: KEY, value: VALUE }));
-export const READS: Workload = repeated('linearizable read', 1, RANGE, RangeRequest.encode({ key: KEY }));
+const PUTS: Workload = repeated('put', 1, PUT, PutRequest.encode({ key: KEY, value: VALUE }));
+const READS: Workload = repeated('linearizable read', 1, RANGE, RangeRequest.encode({ key: KEY }));
 export const RANDOM_PUTS: Workload = random('put of random keys', 1, puts);
-export const RANGES: Workload = repeated(
+export const MIXED: Workload = random('90 % reads and 10 % puts', RANDOM_KEYS, mixed);
+const RANGES: Workload = repeated(
   `range of ${RANGE_KEYS} keys`,
   RANGE_KEYS,
   RANGE,
@@ -149,7 +150,7 @@ export const WORKLOADS: readonly Workload[] = [
   RANGES,
   repeated('serializable read', 1, RANGE, RangeRequest.encode({ key: KEY, serializable: true })),
   random('read of random keys', RANDOM_KEYS, reads),
-  random('90 % reads and 10 % puts', RANDOM_KEYS, mixed),
+  MIXED,
   random('compare and put', RANDOM_KEYS, transactions),
   { name: 'lease keep-alive', prepare: () => Promise.resolve(), run: keepAlive },
   ...[100, 1_000].map((watchers) => ({

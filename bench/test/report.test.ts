@@ -3,28 +3,32 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 import { type Results, sections, withSections } from '../etcd/report.js';
-import { rowsOf, type Throughput } from '../etcd/throughput.js';
+import { type Figures, rowsOf } from '../etcd/throughput.js';
 
-function rates(cold: number, warm: number): Throughput {
-  const rest = { calls: 1, p50Ms: 1, p99Ms: 2, cpuMicros: 3 };
-  return { cold: { ...rest, perSecond: cold }, warm: { ...rest, perSecond: warm } };
+function rate(perSecond: number): Figures {
+  return { perSecond, calls: 1, p50Ms: 1, p99Ms: 2, cpuMicros: 3 };
 }
 
-function losses(rejected: number, ...waitsMs: number[]) {
-  return waitsMs.map((longestMs) => ({ longestMs, rejected, doubled: 0 }));
+function losses(client: string, failed: number, ...waitsMs: number[]) {
+  return waitsMs.map((longestMs) => ({ client, longestMs, failed }));
 }
 
+const GO = 'Go, deadline of 0.5 s';
 const RESULTS: Results = {
   setup: 'a machine',
   throughput: {
-    'put, 1 in flight': [{ etcd: rates(900, 1), quorate: rates(500, 1) }],
     'put of random keys, 64 in flight': [
-      { etcd: rates(1_000, 1_000), quorate: rates(500, 4_000) },
-      { etcd: rates(2_000, 2_000), quorate: rates(1_400, 4_000) },
-      { etcd: rates(3_000, 4_000), quorate: rates(1_800, 12_000) },
+      { etcd: rate(1_000), quorate: rate(4_000) },
+      { etcd: rate(2_000), quorate: rate(4_000) },
+      { etcd: rate(4_000), quorate: rate(12_000) },
     ],
   },
-  failover: { 'leader, killed': { etcd: losses(2, 900, 700, 800), quorate: losses(0, 50, 60, 55) } },
+  failover: {
+    'leader killed': {
+      etcd: losses(GO, 2, 900, 700, 800),
+      quorate: [...losses(GO, 1, 50, 60, 55), ...losses('`connect()`', 0, 10, 20, 30)],
+    },
+  },
   listedKeys: 1_000,
 };
 const TEXTS = sections(RESULTS, rowsOf(undefined));
@@ -38,17 +42,19 @@ function assertLine(section: string, line: string): void {
 }
 
 test('the README and the page give the same medians, and a ratio compares the systems within each round', () => {
-  assertLine('summary', '| puts of random keys a second, 64 at once, after warm-up | 2,000 | 4,000 |');
-  assertLine('summary', '| puts in the first second after a start, one at a time | 900 | 500 |');
-  assertLine(
-    'throughput',
-    '| put of random keys, 64 in flight | 2,000 | 1,400 | 0.6 (0.5-0.7) | 2,000 | 4,000 | 3.0 (2.0-4.0) | 3 |',
-  );
-  assertLine('failover', '| leader, killed | 800 (700-900) | 55 (50-60) | 6 | 0 | 0 | 0 |');
+  const rates = '2,000 (1,000-4,000) | 4,000 (4,000-12,000)';
+  assertLine('summary', `| puts a second, 64 at once | ${rates} |`);
+  assertLine('throughput', `| put of random keys, 64 in flight | ${rates} | 3.0 (2.0-4.0) | 3 |`);
+});
+
+test('the README compares failovers through the same client, even if connect() is faster', () => {
+  assertLine('summary', '| longest wait, leader killed, ms | 800 (700-900) | 55 (50-60) |');
+  assertLine('failover', `| leader killed | ${GO} | 800 (700-900) | 55 (50-60) | 2 (2-2) | 1 (1-1) |`);
+  assertLine('failover', '| leader killed | `connect()` |  | 20 (10-30) |  | 0 (0-0) |');
 });
 
 test('a measurement that failed is shown as missing', () => {
-  assertLine('failover', `| leader, frozen |${' not measured |'.repeat(6)}`);
+  assertLine('failover', `| leader frozen | ${GO} |${' not measured |'.repeat(4)}`);
   assertLine('summary', '| a lone put, one a second, ms | not measured | not measured |');
 });
 
