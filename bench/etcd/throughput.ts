@@ -4,7 +4,7 @@
  * docs/reference/benchmarks.md gives the durations and the flags too.
  */
 import type { LoadResult } from '../load/h2load.js';
-import { MIXED, RANDOM_PUTS, WORKLOADS, type Workload } from '../load/workloads.js';
+import { RANDOM_PUTS, RANDOM_READS, WORKLOADS, type Workload } from '../load/workloads.js';
 import { leaderMember, withCluster } from './cluster.js';
 import type { System, SystemMember, SystemName, SystemOptions } from './systems.js';
 import { loginAsNewUser } from './users.js';
@@ -35,7 +35,7 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
 /** The README's rows, by their names there. */
 export const SUMMARY_ROWS: Readonly<Record<string, Row>> = {
   'puts a second, 64 at once': rowOf(RANDOM_PUTS, 64),
-  'calls a second, 90 % reads, 64 at once, with TLS': rowOf(MIXED, 64, 'TLS'),
+  'linearizable reads a second, 64 at once, with TLS': rowOf(RANDOM_READS, 64, 'TLS'),
 };
 
 /** The rows of docs/reference/benchmarks.md. */

@@ -135,7 +135,7 @@ async function renewUntil(end: number, connection: LoadConnection, origin: strin
 const PUTS: Workload = repeated('put', 1, PUT, PutRequest.encode({ key: KEY, value: VALUE }));
 const READS: Workload = repeated('linearizable read', 1, RANGE, RangeRequest.encode({ key: KEY }));
 export const RANDOM_PUTS: Workload = random('put of random keys', 1, puts);
-export const MIXED: Workload = random('90 % reads and 10 % puts', RANDOM_KEYS, mixed);
+export const RANDOM_READS: Workload = random('read of random keys', RANDOM_KEYS, reads);
 const RANGES: Workload = repeated(
   `range of ${RANGE_KEYS} keys`,
   RANGE_KEYS,
@@ -149,8 +149,8 @@ export const WORKLOADS: readonly Workload[] = [
   RANDOM_PUTS,
   RANGES,
   repeated('serializable read', 1, RANGE, RangeRequest.encode({ key: KEY, serializable: true })),
-  random('read of random keys', RANDOM_KEYS, reads),
-  MIXED,
+  RANDOM_READS,
+  random('90 % reads and 10 % puts', RANDOM_KEYS, mixed),
   random('compare and put', RANDOM_KEYS, transactions),
   { name: 'lease keep-alive', prepare: () => Promise.resolve(), run: keepAlive },
   ...[100, 1_000].map((watchers) => ({
