@@ -56,14 +56,14 @@ export class EtcdServers {
   ) {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-etcd-'));
     keepTemporaryFolder(this.folder);
-    const seats = Array.from({ length: members }, (_, index) => ({
+    const specs = Array.from({ length: members }, (_, index) => ({
       name: `m${index}`,
       address: `127.0.0.1:${ports[2 * index]}`,
       peerAddress: `127.0.0.1:${ports[2 * index + 1]}`,
       dataDirectory: path.join(this.folder, `m${index}`),
     }));
-    const initialCluster = seats.map(({ name, peerAddress }) => `${name}=${peerScheme}://${peerAddress}`).join(',');
-    this.#flags = seats.map(({ name, address, peerAddress, dataDirectory }) => ({
+    const initialCluster = specs.map(({ name, peerAddress }) => `${name}=${peerScheme}://${peerAddress}`).join(',');
+    this.#flags = specs.map(({ name, address, peerAddress, dataDirectory }) => ({
       name,
       'data-dir': dataDirectory,
       // Without the optimizing compiler, a hash at the default cost takes seconds.
@@ -75,12 +75,12 @@ export class EtcdServers {
       'initial-advertise-peer-urls': `${peerScheme}://${peerAddress}`,
       ...(isList(flags) ? {} : flags),
     }));
-    this.members = seats.map((seat, index) => {
+    this.members = specs.map((spec, index) => {
       const words = Object.entries(this.flagsOf(index)).map(([flag, value]) => `--${flag}=${value}`);
       const all = [...command, ...words, ...(isList(flags) ? flags : [])];
-      return new ProcessMember({ ...seat, command: all, workingFolder: this.folder, env: ANY_PROCESSOR, hasIpc });
+      return new ProcessMember({ ...spec, command: all, workingFolder: this.folder, env: ANY_PROCESSOR, hasIpc });
     });
-    this.endpoints = seats.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
+    this.endpoints = specs.map(({ address }) => (scheme === 'http' ? address : `${scheme}://${address}`));
   }
 
   /** Assigns ports and directories to the members without starting them. */

@@ -70,15 +70,15 @@ export class ProcessCluster {
     const cluster = new ProcessCluster(options);
     const { size, basePorts } = options;
     const ports = basePorts === undefined ? await freePorts(2 * size) : [];
-    const seats = Array.from({ length: size }, (_, index) => ({
+    const specs = Array.from({ length: size }, (_, index) => ({
       name: `node${index + 1}`,
       httpPort: basePorts === undefined ? (ports[2 * index] ?? 0) : basePorts.http + index,
       peerPort: basePorts === undefined ? (ports[2 * index + 1] ?? 0) : basePorts.peer + index,
     }));
-    const addresses = seats.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
-    for (const [index, seat] of seats.entries()) {
-      cluster.#seat({
-        ...seat,
+    const addresses = specs.map(({ httpPort }) => `127.0.0.1:${httpPort}`);
+    for (const [index, spec] of specs.entries()) {
+      cluster.#addMember({
+        ...spec,
         isFounder: index === 0,
         join: addresses.filter((_, other) => other !== index),
         env: {},
@@ -114,7 +114,7 @@ export class ProcessCluster {
   /** Adds a member that is configured to join the cluster. The member is not started. */
   async addMember(options: AddMemberOptions = {}): Promise<ProcessMember> {
     const [httpPort = 0, peerPort = 0] = await freePorts(2);
-    return this.#seat({
+    return this.#addMember({
       name: options.name ?? `node${this.members.length + 1}`,
       httpPort,
       peerPort,
@@ -232,7 +232,7 @@ export class ProcessCluster {
     return this.members.filter((member) => member.isUp);
   }
 
-  #seat(seat: {
+  #addMember(spec: {
     readonly name: string;
     readonly httpPort: number;
     readonly peerPort: number;
@@ -240,9 +240,9 @@ export class ProcessCluster {
     readonly join: readonly string[];
     readonly env: Readonly<Record<string, string>>;
   }): ProcessMember {
-    const { name, isFounder, join } = seat;
-    const address = `127.0.0.1:${seat.httpPort}`;
-    const peerAddress = `127.0.0.1:${seat.peerPort}`;
+    const { name, isFounder, join } = spec;
+    const address = `127.0.0.1:${spec.httpPort}`;
+    const peerAddress = `127.0.0.1:${spec.peerPort}`;
     const dataDirectory = path.join(this.folder, name);
     const envFile = path.join(this.folder, `${name}.env`);
     mkdirSync(this.folder, { recursive: true });
@@ -255,7 +255,7 @@ export class ProcessCluster {
       SERVICE_RAFT_NODE_ID: name,
       SERVICE_RAFT_JOIN_ADDR: join.join(','),
       ...this.#options.env,
-      ...seat.env,
+      ...spec.env,
     };
     writeFileSync(
       envFile,

@@ -156,19 +156,19 @@ export class Workload {
   }
 
   async #run(client: number): Promise<void> {
-    let seat = client;
+    let via = client;
     while (!this.#isStopping) {
       if (this.#operations.length >= OPERATIONS_MAX) throw new Error(`a workload of ${OPERATIONS_MAX} operations`);
       const addresses = this.#options.addresses();
-      if (Math.random() < SWITCH_CHANCE) seat += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
-      const address = addresses[seat % addresses.length];
+      if (Math.random() < SWITCH_CHANCE) via += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
+      const address = addresses[via % addresses.length];
       if (address === undefined) {
         await sleep(REFUSED_PAUSE_MS);
         continue;
       }
       const operation = await this.#operate(client, address);
       if (operation.outcome !== 'acknowledged') {
-        seat += 1;
+        via += 1;
         await sleep(REFUSED_PAUSE_MS);
       } else if (this.#options.thinkMs > 0) await sleep(this.#options.thinkMs);
     }

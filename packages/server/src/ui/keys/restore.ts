@@ -19,9 +19,9 @@ import { RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, isAt, transact } from './writes.js';
 
-/** Number of steps, and work, after which a survey stops counting. */
-const SURVEY_STEPS_MAX = 100;
-const SURVEY_WORK_MAX = 5 * WORK_MAX;
+/** Number of steps, and work, after which scanChanges() stops counting. */
+const SCAN_STEPS_MAX = 100;
+const SCAN_WORK_MAX = 5 * WORK_MAX;
 
 const RESTORE = { ...SCOPE, revision, dropsLeases: checks.optional(checks.flag) };
 
@@ -60,14 +60,14 @@ function visit(view: BrowseView, restore: Restore, first: Key, visitor: Differen
 }
 
 /** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. `seen` makes it a preview. */
-function* survey(
+function* scanChanges(
   view: BrowseView,
   restore: Restore,
   first: Key,
   steps: RestoreSteps,
   seen?: (one: Difference) => void,
 ): Sliced<boolean> {
-  const workMax = view.work + SURVEY_WORK_MAX;
+  const workMax = view.work + SCAN_WORK_MAX;
   const next = yield* visit(view, restore, first, {
     takes: (one) => {
       if (!isLeft(restore, one)) steps.add(one);
@@ -75,7 +75,7 @@ function* survey(
       return true;
     },
     // Other slow calls wait for a preview, so it also ends when its time is up.
-    isOver: () => steps.count > SURVEY_STEPS_MAX || view.work >= workMax || (seen !== undefined && view.isLate),
+    isOver: () => steps.count > SCAN_STEPS_MAX || view.work >= workMax || (seen !== undefined && view.isLate),
   });
   return next !== undefined;
 }
@@ -99,7 +99,7 @@ export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'k
         const withoutChoice = { ...given, dropsLeases: false };
         const steps = new RestoreSteps();
         let [leaseGone, leftAlone, keyBytes] = [0, 0, 0];
-        const isMore = yield* survey(view, given, '', steps, (one) => {
+        const isMore = yield* scanChanges(view, given, '', steps, (one) => {
           if (isLeft(withChoice, one)) {
             leftAlone++;
             return;
@@ -137,7 +137,7 @@ export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'k
       // The first step answers for all, so that a refusal comes before any write. Each later step answers for its own write.
       if (given.from === '' && following !== undefined) {
         const all = new RestoreSteps();
-        yield* survey(view, given, '', all);
+        yield* scanChanges(view, given, '', all);
         all.requireRoom(context, given.revision);
       }
       steps.requireRoom(context, given.revision);

@@ -41,7 +41,7 @@ export class SimulatedClient {
   #member: SimulatedMember;
   #sequence = 0;
   #stopped = false;
-  readonly #seat: SimulatedMember | undefined;
+  readonly #home: SimulatedMember | undefined;
   readonly #isReader: boolean;
   readonly #past: PastReads;
   readonly #looker: Looker;
@@ -66,14 +66,14 @@ export class SimulatedClient {
   served = 0;
   isIdle = true;
 
-  /** If given, `seat` pins the client to one member and sets its request timeout. */
+  /** If given, `home` pins the client to one member and sets its request timeout. */
   constructor(
     world: World,
     number: number,
     history: Operation[],
     past: PastReads,
     caller: RetryingCaller | undefined,
-    seat?: { readonly member: SimulatedMember; readonly timeoutMs: number },
+    home?: { readonly member: SimulatedMember; readonly timeoutMs: number },
   ) {
     this.#world = world;
     this.#past = past;
@@ -82,9 +82,9 @@ export class SimulatedClient {
     this.#history = history;
     this.#random = world.random.stream(`client ${number}`);
     this.#looker = new Looker(world, past, world.random.stream(`looker ${number}`));
-    this.#limit = new TimeLimit(world.schedule, seat?.timeoutMs ?? world.scenario.clientTimeoutMs);
-    this.#seat = seat?.member;
-    this.#isReader = seat === undefined && number > 1 && this.#random.chance(READER_CHANCE);
+    this.#limit = new TimeLimit(world.schedule, home?.timeoutMs ?? world.scenario.clientTimeoutMs);
+    this.#home = home?.member;
+    this.#isReader = home === undefined && number > 1 && this.#random.chance(READER_CHANCE);
     this.#member = this.#choose();
   }
 
@@ -106,7 +106,7 @@ export class SimulatedClient {
   }
 
   #choose(): SimulatedMember {
-    if (this.#seat !== undefined) return this.#seat;
+    if (this.#home !== undefined) return this.#home;
     const { members } = this.#world;
     const leaders = members.filter(({ replica }) => replica?.raft.role === 'leader');
     return this.#random.pick(leaders.length > 0 && this.#random.chance(LEADER_CHANCE) ? leaders : members);
