@@ -10,7 +10,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { gunzipSync } from 'node:zlib';
-import { frozenFile, frozenVersions, pack, type Version } from '@quorate/testkit/releases/frozen';
+import { frozenFile, frozenVersions, pack, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
 import { ROOT } from '../files.js';
 import { programsOf } from './programs.js';
 
@@ -32,7 +32,7 @@ function build(commit: string): Buffer {
 
 function rebuild(commit: string | undefined): void {
   if (commit === undefined) throw new Error('give the commit or the tag of a release: see docs/internals/releasing.md');
-  const { version } = JSON.parse(git('show', `${commit}:package.json`)) as { version: Version };
+  const { version } = JSON.parse(git('show', `${commit}:package.json`)) as { version: ReleaseVersion };
   // Releases without frozen data are older than `make freeze`, and their programs were packed in another way.
   const versions = frozenVersions('data');
   if (!versions.includes(version))

@@ -156,19 +156,20 @@ export class Workload {
   }
 
   async #run(client: number): Promise<void> {
-    let via = client;
+    let addressIndex = client;
     while (!this.#isStopping) {
       if (this.#operations.length >= OPERATIONS_MAX) throw new Error(`a workload of ${OPERATIONS_MAX} operations`);
       const addresses = this.#options.addresses();
-      if (Math.random() < SWITCH_CHANCE) via += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
-      const address = addresses[via % addresses.length];
+      if (Math.random() < SWITCH_CHANCE)
+        addressIndex += 1 + Math.floor(Math.random() * Math.max(1, addresses.length - 1));
+      const address = addresses[addressIndex % addresses.length];
       if (address === undefined) {
         await sleep(REFUSED_PAUSE_MS);
         continue;
       }
       const operation = await this.#operate(client, address);
       if (operation.outcome !== 'acknowledged') {
-        via += 1;
+        addressIndex += 1;
         await sleep(REFUSED_PAUSE_MS);
       } else if (this.#options.thinkMs > 0) await sleep(this.#options.thinkMs);
     }
