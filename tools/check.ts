@@ -1,9 +1,9 @@
 /** Checks what linters cannot: the layout of the packages, the names of their types, and that every cited rule and every linked page exists. */
-import { checkCitedIds } from './cited-ids.js';
+import { checkCitedIds } from './checks/cited-ids.js';
+import { checkTypeNames } from './checks/type-names.js';
 import { filesOf, ROOT, read, sources } from './files.js';
 import { layoutProblems } from './layout.js';
 import { checkLinks } from './links.js';
-import { checkTypeNames } from './type-names.js';
 
 const programs = ['packages', 'tools', 'bench'].flatMap(sources);
 const manual = filesOf('docs', '.md');

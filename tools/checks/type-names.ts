@@ -42,7 +42,9 @@ export function checkTypeNames(files: readonly string[], read: (file: string) =>
   for (const [name, exporters] of filesByName) {
     const packages = exporters.map((file) => file.split('/')[1] ?? '').toSorted();
     if (exporters.length === 1 || SHARED[packages.join(' ')]?.split(/\s+/).includes(name) === true) continue;
-    problems.push(`${exporters.join(', ')}: each exports a type ${name}. Rename one, or see tools/type-names.ts`);
+    problems.push(
+      `${exporters.join(', ')}: each exports a type ${name}. Rename one, or see tools/checks/type-names.ts`,
+    );
   }
   return problems;
 }
