@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { execFile, execFileSync } from 'node:child_process';
 import { createPrivateKey, generateKeyPairSync, X509Certificate } from 'node:crypto';
 import { createSecureServer } from 'node:http2';
-import type { AddressInfo, Socket } from 'node:net';
+import { type AddressInfo, createServer as createPlainServer, type Socket } from 'node:net';
 import { test } from 'node:test';
 import { createServer, type TLSSocket } from 'node:tls';
 import { promisify } from 'node:util';
@@ -91,6 +91,24 @@ test('a reset right after the handshake is explained as a refused certificate', 
   t.after(() => server.close());
   const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
   await assert.rejects(dial(endpoint, { caFile: ca.caFile }), /it may need a certificate/);
+});
+
+test('an endpoint that begins with https:// gets advice on its balancer or proxy, and none on its scheme', async (t) => {
+  const ca = new TestCa(t);
+  const balancer = createPlainServer((socket) => socket.resume().end());
+  const proxy = createServer(ca.issue('server', 'server'), (socket) => {
+    socket.on('error', () => undefined).resume();
+    socket.end('HTTP/1.1 400 Bad Request\r\n\r\n');
+  });
+  for (const [server, expected] of [
+    [balancer, /during the TLS handshake; if it is a load balancer/],
+    [proxy, /a proxy must pass TCP or gRPC on/],
+  ] as const) {
+    await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+    t.after(() => server.close());
+    const endpoint = `https://127.0.0.1:${(server.address() as AddressInfo).port}`;
+    await assert.rejects(dial(endpoint, { caFile: ca.caFile }), expected);
+  }
 });
 
 test('an intermediate alone is a CA for its own servers, and not for those of a sister CA', async (t) => {

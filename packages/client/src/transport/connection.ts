@@ -22,7 +22,7 @@ import {
 } from '@quorate/grpc/wire';
 import type { Settings } from '../arguments/client-options.js';
 import type { Security } from '../arguments/tls-options.js';
-import { certificateRefusal, dial, explained, HTTPS_ADVICE } from './dial.js';
+import { certificateRefusal, dial, earlyClose, explained, otherProtocol } from './dial.js';
 import { type CallOwner, type Carrier, GrpcCall, type GrpcRequest, STREAM_WINDOW_BYTES } from './grpc-call.js';
 import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
 import { afterListening, afterPolling, realTimers } from './patience.js';
@@ -119,7 +119,7 @@ export class Connection implements Carrier {
     this.#onSilence = onSilence;
     this.#socket = socket;
     this.#callsLeft = owner.connectionCallsMax ?? CONNECTION_CALLS_MAX;
-    this.#problem = new Error(`no HTTP/2 at ${origin}; ${HTTPS_ADVICE}`);
+    this.#problem = earlyClose(origin, isSecure);
     this.#output = new Output(
       socket,
       { pool: POOL, scheduleFlush: () => afterPolling(this.#flushWhenCurrent), written: () => this.#resume() },
@@ -340,8 +340,7 @@ export class Connection implements Carrier {
 
   /** Closes the connection to a server that broke the protocol. */
   #refuse(error: ConnectionError): void {
-    if (!this.#receiver.hasSettings)
-      return this.#fail(new Error(`this is no HTTP/2; ${HTTPS_ADVICE}`, { cause: error }));
+    if (!this.#receiver.hasSettings) return this.#fail(otherProtocol(this.origin, error));
     this.#control.goAway(0, error.code, error.message);
     this.#output.flush();
     this.#fail(new Error(`the server broke the HTTP/2 protocol: ${error.message}`, { cause: error }));

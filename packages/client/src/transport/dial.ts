@@ -55,6 +55,18 @@ export function certificateRefusal({ unfitness }: Security): Error {
   return new Error(`it closed the connection: ${unfitness ?? CERTIFICATE_ADVICE}`);
 }
 
+/** Explains a disconnect before the server has sent anything. */
+export function earlyClose(origin: string, isSecure: boolean): Error {
+  const advice = isSecure ? 'it closed the connection during the TLS handshake' : HTTPS_ADVICE;
+  return new Error(`no HTTP/2 at ${origin}; ${advice}; if it is a load balancer, it may have no ready member`);
+}
+
+/** Explains a response in another protocol than HTTP/2. */
+export function otherProtocol(origin: string, cause: Error): Error {
+  const advice = origin.startsWith('https:') ? 'a proxy must pass TCP or gRPC on' : HTTPS_ADVICE;
+  return new Error(`this is no HTTP/2 server; ${advice}`, { cause });
+}
+
 /** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
 export function explained(error: NodeJS.ErrnoException, security: Security, isAfterTls: boolean): Error {
   const { code = '' } = error;
@@ -64,7 +76,7 @@ export function explained(error: NodeJS.ErrnoException, security: Security, isAf
   return advice === undefined ? error : new Error(advice, { cause: error });
 }
 
-export const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
+const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
 const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
 const UNKNOWN_CA = 'the certificate of this server is of an unknown CA (tls.caFile)';
 
