@@ -32,6 +32,7 @@ const TASKS = {
     await import('../dist/run-tests.js');
   },
   package() {
+    console.error('building the package, which can take a few minutes');
     build();
     node('tools/dist/assemble.js');
     node('tools/dist/pack.js');

@@ -129,7 +129,9 @@ function addHelp(program: Command): void {
 
 /** Adds a hint about --help to each command's usage errors. */
 function pointToHelp(command: Command, path: string): void {
-  command.showHelpAfterError(`(see ${path} --help)`);
+  // People who have a backup file try `quorate backup` first.
+  const hint = path.startsWith('quorate backup') ? '; for a backup file, see quorate snapshot --help' : '';
+  command.showHelpAfterError(`(see ${path} --help${hint})`);
   for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);
 }
 

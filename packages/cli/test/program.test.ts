@@ -246,6 +246,11 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
   assert.match((await quorate(['--version'])).out, /^\d+\.\d+\.\d+\n$/);
 });
 
+test('the commands of the continuous backup point to those for a backup file', async () => {
+  for (const words of ['backup backup.db', 'backup restore backup.db'])
+    assert.match((await quorate(words.split(' '))).err, /for a backup file, see quorate snapshot --help/);
+});
+
 test('help prints what --help does, for any command', async () => {
   const commands = [[], ['put'], ['member'], ['member', 'add'], ['snapshot', 'restore'], ['simulate'], ['help']];
   for (const command of commands) {

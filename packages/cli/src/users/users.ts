@@ -43,8 +43,8 @@ export async function enable(io: CliIo, options: ClientFlags): Promise<void> {
   });
   // Print both ways to log in as root (password and certificate), because the API does not reveal whether root has a password.
   const text =
-    'authentication is enabled: add --user root:PASSWORD to commands\n' +
-    'if root has no password, use a client certificate named root, at members with QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
+    'authentication is enabled: add --user root:PASSWORD to commands, unless they use the client certificate named root\n' +
+    'that certificate works at members with QUORATE_TLS_DIR or QUORATE_TLS_CLIENT_CERT_AUTH=true\n' +
     'members now need certificates or a common QUORATE_JOIN_TOKEN to join, also after a lost disk\n';
   print(io, options, { enabled: true }, text);
 }
@@ -190,12 +190,15 @@ export async function grantPermission(
   }
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, keys);
   await withClient(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
-  print(
-    io,
-    options,
-    { role, access },
-    `${printable(role)} ${name === undefined ? 'may' : 'has the permission'} ${access}\n`,
-  );
+  const granted = name === undefined ? `may ${access} ${scopeText(keys)}` : `has the permission ${access}`;
+  print(io, options, { role, access }, `${printable(`${role} ${granted}`)}\n`);
+}
+
+/** Says which keys a grant covers, so that a forgotten --prefix shows at once. */
+function scopeText({ key, end, prefix, fromKey }: KeyArguments): string {
+  if (prefix === true) return `the keys that begin with "${key}"`;
+  if (fromKey === true) return `the keys from "${key}" on`;
+  return end === undefined ? `the single key "${key}"` : `the keys from "${key}" to before "${end}"`;
 }
 
 export async function revokePermission(
