@@ -4,6 +4,7 @@ import { test } from 'node:test';
 import { Budget, bytesOfHeap } from '../../src/budget/budget.js';
 import { BudgetClaim } from '../../src/budget/claim.js';
 import { type HoldState, Pool, type PoolHold, STALLED_MS, type Who } from '../../src/budget/pool.js';
+import { Unread } from '../../src/budget/unread.js';
 
 /** Suffix of a name that asks for a watch. */
 const WATCH = ' watches';
@@ -142,4 +143,16 @@ test('a small stranger gets in beside one whose requests cannot be evicted', () 
   fill('?flood', 'working');
   assert.notEqual(typeof take('?login', 5, 'working'), 'string');
   assert.equal(take('?another', 1), 'allows 20');
+});
+
+test('[G4] a request whose client has left stays charged until its handler has ended', () => {
+  const pool = new Pool(100, { headroom: 0, strangersMax: () => 0, refusal: () => 'full' });
+  const ledgers = { requests: pool, unread: new Unread(100), watchTime: () => {} };
+  const claim = BudgetClaim.empty({ ledgers, pool, who: { name: 'a', isStranger: false } }, { evict: () => {} });
+  claim.keep(40);
+  const endHandler = claim.pin();
+  claim.release();
+  assert.equal(pool.used, 40);
+  endHandler();
+  assert.equal(pool.used, 0);
 });
