@@ -30,8 +30,11 @@ export const CLIENTS: readonly Client[] = [
 ];
 
 const WARM_UP_MS = 1_500;
-/** A response that was already on its way says nothing about the fault, so only a success after this time shows a recovery. */
-const RECOVERY_MS_MIN = 1_000;
+/**
+ * A caller counts until its first success this long after the fault. A response that was already on its way shows no recovery, and the
+ * Go client keeps sending every third put to a frozen member until its keep-alive gives up, after about 16 s.
+ */
+const OBSERVED_MS = { SIGKILL: 1_000, SIGSTOP: 18_000 } as const;
 const RECOVERY_MS_MAX = 40_000;
 
 /** The effect of one fault on the callers of one client. */
@@ -42,6 +45,7 @@ export interface Loss {
 }
 
 async function measure(system: System, fault: Fault): Promise<Loss[]> {
+  const signal = fault.endsWith('killed') ? 'SIGKILL' : 'SIGSTOP';
   const leader = await leaderMember(system);
   const victim = fault.startsWith('leader') ? leader : (system.members.find((member) => member !== leader) ?? leader);
   const endpoints = [victim, ...system.members.filter((member) => member !== victim)].map(({ origin }) => origin);
@@ -54,7 +58,7 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
         const lastMs = servedMs[caller] ?? 0;
         if (faultMs !== undefined) {
           // A caller that has recovered counts no further, or a client's figures would depend on how long the others take.
-          if (lastMs > faultMs + RECOVERY_MS_MIN) return;
+          if (lastMs > faultMs + OBSERVED_MS[signal]) return;
           loss.longestMs = Math.max(loss.longestMs, performance.now() - lastMs);
           if (!hasSucceeded) loss.failed += 1;
         }
@@ -71,8 +75,8 @@ async function measure(system: System, fault: Fault): Promise<Loss[]> {
     await allServedAfter(0);
     await sleep(WARM_UP_MS);
     faultMs = performance.now();
-    process.kill(victim.pid, fault.endsWith('killed') ? 'SIGKILL' : 'SIGSTOP');
-    await allServedAfter(faultMs + RECOVERY_MS_MIN);
+    process.kill(victim.pid, signal);
+    await allServedAfter(faultMs + OBSERVED_MS[signal]);
   } finally {
     await victim.stop('SIGKILL');
     await Promise.all(clients.map(({ stop }) => stop()));

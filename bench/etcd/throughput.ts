@@ -35,7 +35,7 @@ function rowOf(workload: Workload, inFlight: number, security: Row['security'] =
 /** The README's rows, by their names there. */
 export const SUMMARY_ROWS: Readonly<Record<string, Row>> = {
   'puts a second, 64 at once': rowOf(RANDOM_PUTS, 64),
-  'linearizable reads a second, 64 at once, with TLS': rowOf(RANDOM_READS, 64, 'TLS'),
+  'linearizable reads a second, 64 at once': rowOf(RANDOM_READS, 64),
 };
 
 /** The rows of docs/reference/benchmarks.md. */
