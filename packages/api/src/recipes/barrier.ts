@@ -15,7 +15,7 @@ import { idOf, octets } from '../common/octets.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { follow } from './follow.js';
 import { participantOf } from './participant.js';
-import type { HeldKey } from './place.js';
+import type { WaitQueuePlace } from './place.js';
 import { abandon, acquire, HOLD, type HoldOptions, patiently, queueOf } from './wait-queue.js';
 
 export interface BarrierOptions extends HoldOptions {
@@ -27,7 +27,7 @@ const BARRIER: Table<BarrierOptions> = { ...HOLD, count: checks.integer(1) };
 const MISSING = 'others have not arrived';
 
 /** Resolves when `count` processes are at the barrier. To leave the barrier, call release() on the result. */
-export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<HeldKey> {
+export async function barrier(store: BasicStore, name: string, options: BarrierOptions): Promise<WaitQueuePlace> {
   const { count, ...holdOptions } = checks.optionsOf('barrier', options, BARRIER);
   const round = {
     count: BARRIER.count('count', count),
@@ -57,7 +57,7 @@ interface Round {
  *
  * Returns false if that key has disappeared in the meantime. The process must then rejoin the barrier.
  */
-async function pass(store: BasicStore, arrived: HeldKey, round: Round, signal: AbortSignal): Promise<boolean> {
+async function pass(store: BasicStore, arrived: WaitQueuePlace, round: Round, signal: AbortSignal): Promise<boolean> {
   const { name } = arrived;
   const own = idOf(octets(arrived.key));
   let isOpen = false;

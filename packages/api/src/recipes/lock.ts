@@ -8,7 +8,7 @@ import { checks } from '../arguments/kinds.js';
 import { StoreError } from '../common/errors.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { participantOf } from './participant.js';
-import type { HeldKey } from './place.js';
+import type { WaitQueuePlace } from './place.js';
 import { acquire, HOLD, type Hold, type HoldOptions } from './wait-queue.js';
 
 /** A lock held by this process. `signal` is aborted before another process can acquire the lock. Call `release()` to unlock. */
@@ -19,14 +19,14 @@ export type LockOptions = HoldOptions;
 /** Callback that runs while the lock is held. Pass `lock.signal` to anything that must stop if the lock is lost. */
 export type LockedWork<Result> = (lock: Lock) => Result | PromiseLike<Result>;
 
-export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<HeldKey> {
+export function lock(store: BasicStore, name: string, options?: LockOptions): Promise<WaitQueuePlace> {
   return acquire(store, checks.name('name', name), checks.optionsOf('lock', options, HOLD), {
     value: participantOf(store, 'lock'),
   });
 }
 
 /** Runs `work`, then releases the lock. Rejects with `lock-lost` if the lock was lost before the work finished. */
-export async function during<Result>(place: HeldKey, work: LockedWork<Result>): Promise<Result> {
+export async function during<Result>(place: WaitQueuePlace, work: LockedWork<Result>): Promise<Result> {
   let cause: unknown;
   let result: Result;
   try {

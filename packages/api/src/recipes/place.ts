@@ -43,7 +43,7 @@ export interface WaitingKey extends Pick<Hold, 'name' | 'key' | 'revision'> {
   readonly lease: PooledLease;
 }
 
-export class HeldKey {
+export class WaitQueuePlace {
   readonly name: string;
   readonly key: string;
   readonly revision: number;

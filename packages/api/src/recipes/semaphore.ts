@@ -4,7 +4,7 @@ import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { participantOf } from './participant.js';
-import type { HeldKey } from './place.js';
+import type { WaitQueuePlace } from './place.js';
 import { acquire, HOLD, type HoldOptions } from './wait-queue.js';
 
 export interface SemaphoreOptions extends HoldOptions {
@@ -14,7 +14,7 @@ export interface SemaphoreOptions extends HoldOptions {
 
 const SEMAPHORE: Table<SemaphoreOptions> = { ...HOLD, count: checks.integer(1) };
 
-export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<HeldKey> {
+export async function semaphore(store: BasicStore, name: string, options: SemaphoreOptions): Promise<WaitQueuePlace> {
   const { count, ...holdOptions } = checks.optionsOf('semaphore', options, SEMAPHORE);
   checks.name('name', name);
   const holdersMax = SEMAPHORE.count('count', count);

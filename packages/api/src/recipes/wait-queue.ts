@@ -24,7 +24,7 @@ import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
 import { deadlineOf } from './deadline.js';
-import { deletion, discard, HeldKey, type Hold } from './place.js';
+import { deletion, discard, type Hold, WaitQueuePlace } from './place.js';
 import { isGap, isPassing, persist } from './retry.js';
 
 export type { Hold };
@@ -88,7 +88,7 @@ export function acquire(
   name: string,
   options: HoldOptions,
   { holdersMax = 1, value = '', joined }: Participation = {},
-): Promise<HeldKey> {
+): Promise<WaitQueuePlace> {
   const { ttlMs = TTL_MS, waitMs, deadlineMs } = options;
   const isPatient = waitMs !== 0;
   const ttlSeconds = Math.ceil(ttlMs / 1000);
@@ -159,7 +159,7 @@ interface Joining {
 }
 
 interface Entered {
-  readonly place: HeldKey;
+  readonly place: WaitQueuePlace;
   /** Number of older keys that may be places. */
   readonly keysAhead: number;
 }
@@ -209,7 +209,7 @@ async function write(
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
     const keysAhead = results[0]?.kind === 'range' ? results[0].count : Infinity;
-    return { place: new HeldKey(store, { name, key, revision, keyBytes, lease }), keysAhead };
+    return { place: new WaitQueuePlace(store, { name, key, revision, keyBytes, lease }), keysAhead };
   } catch (error) {
     const discarded = discard(store, lease);
     // The next attempt must not find this attempt's key ahead, so it waits for the revocation.
@@ -234,7 +234,7 @@ interface Waiting {
 /** Waits until the place is among the first `holdersMax` in the queue. Returns false if the place ends or the signal is aborted first. */
 async function becomesHolder(
   store: BasicStore,
-  place: HeldKey,
+  place: WaitQueuePlace,
   waiting: Waiting,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -249,7 +249,7 @@ async function becomesHolder(
 /** Returns true when the member reports that the place is a holder. After any other outcome, the caller must read the queue. */
 async function isReportedHolder(
   store: BasicStore,
-  place: HeldKey,
+  place: WaitQueuePlace,
   holdersMax: number,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -283,7 +283,7 @@ async function isReportedHolder(
 /** Like becomesHolder(), without the member's help. */
 async function readsUntilHolder(
   store: BasicStore,
-  place: HeldKey,
+  place: WaitQueuePlace,
   { holdersMax, isPatient }: Waiting,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -307,7 +307,7 @@ async function readsUntilHolder(
 /** Reads the keys of the `count` places just ahead of `place`, or of all if there are fewer. `ahead` is undefined if `place` has ended. */
 async function readAhead(
   store: BasicStore,
-  place: HeldKey,
+  place: WaitQueuePlace,
   count: number,
   signal: AbortSignal,
 ): Promise<{ readonly ahead: readonly string[] | undefined; readonly revision: number }> {

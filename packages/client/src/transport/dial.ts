@@ -64,7 +64,7 @@ export function earlyClose(origin: string, isSecure: boolean): Error {
 /** Explains a response in another protocol than HTTP/2. */
 export function otherProtocol(origin: string, cause: Error): Error {
   const advice = origin.startsWith('https:') ? 'a proxy must pass TCP or gRPC on' : HTTPS_ADVICE;
-  return new Error(`this is no HTTP/2 server; ${advice}`, { cause });
+  return new Error(`this is no HTTP/2; ${advice}`, { cause });
 }
 
 /** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
