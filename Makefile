@@ -93,7 +93,7 @@ bench: build ## measure the key API (POST /key, GET /key/...), also beside etcd'
 bench-etcd: build ## measure Quorate beside etcd, in about 25 minutes; WRITE=1 updates the README and the benchmarks page
 	@node bench/dist/etcd/main.js $(if $(WRITE),--write)
 
-bench-jobs: build ## measure the client and the recipes beside Redis, in about 15 minutes; WRITE=1 updates the benchmarks page
+bench-jobs: build ## measure the client and the recipes beside Redis, in about 20 minutes; WRITE=1 updates the benchmarks page
 	@sh tools/install-test-tools.sh redis
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 
