@@ -14,12 +14,11 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
-import type { Store } from '@quorate/api';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { openShop } from '@quorate/testkit/common/shop';
 import { positive } from './etcd/options.js';
 import { ROOT } from './etcd/systems.js';
-import { programOf } from './jobs/quorate.js';
+import { clientOf, programOf } from './jobs/quorate.js';
 
 const MiB = 1024 * 1024;
 const GROWTH_MAX = 1.2;
@@ -84,9 +83,7 @@ function growthIn(lines: readonly Sample[]): readonly string[] {
 
 /** Returns the problems that the run has shown. */
 async function run(cluster: ProcessCluster, backup: string): Promise<readonly string[]> {
-  const library = (await import(pathToFileURL(programOf(ROOT, 'client')).href)) as {
-    connect(endpoints: string[]): Promise<Store>;
-  };
+  const library = await clientOf(ROOT);
   const store = await library.connect(cluster.addresses());
   const failures: string[] = [];
   const over = new AbortController();

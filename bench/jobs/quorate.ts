@@ -15,10 +15,14 @@ export async function embedded(checkout: string, dir: string): Promise<Jobs> {
   return jobsOn(await library.open({ dir }));
 }
 
+export function clientOf(
+  checkout: string,
+): Promise<{ connect(endpoints: string | readonly string[]): Promise<Store> }> {
+  return import(pathToFileURL(programOf(checkout, 'client')).href);
+}
+
 export async function connected(checkout: string, endpoints: string): Promise<Jobs> {
-  const library = (await import(pathToFileURL(programOf(checkout, 'client')).href)) as {
-    connect(endpoints: string): Promise<Store>;
-  };
+  const library = await clientOf(checkout);
   return jobsOn(await library.connect(endpoints), () => library.connect(endpoints));
 }
 

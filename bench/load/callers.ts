@@ -5,10 +5,8 @@ import { cpSync } from 'node:fs';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { pathToFileURL } from 'node:url';
-import type { Store } from '@quorate/api';
 import { ROOT } from '../etcd/systems.js';
-import { programOf } from '../jobs/quorate.js';
+import { clientOf } from '../jobs/quorate.js';
 
 export const CALLERS = 8;
 /** The pause after each put leaves the members CPU time, so that a wait measures the failover and not the load. */
@@ -46,9 +44,7 @@ export function goCallers(deadlineMs: number): StartCallers {
 }
 
 export const connectedCallers: StartCallers = async (endpoints, onResult) => {
-  const library = (await import(pathToFileURL(programOf(ROOT, 'client')).href)) as {
-    connect(endpoints: readonly string[]): Promise<Store>;
-  };
+  const library = await clientOf(ROOT);
   const store = await library.connect(endpoints);
   const over = new AbortController();
   const running = Array.from({ length: CALLERS }, async (_, caller) => {
