@@ -30,9 +30,6 @@ import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 import { type GrpcCall, leave } from './transport/grpc-call.js';
 
-/** Time for which a watch that could not resume elsewhere waits for its silent member. */
-const COMPACTED_WAIT_MS = 3_000;
-
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
   /** Whether to fail over to another member when the connected member has no leader. Default: true. */
@@ -101,7 +98,7 @@ export class WatchStreams {
     const { signal, requireLeader = true } = this.#settings;
     const cancellation = new Cancellation(this.#calls.closing, signal);
     const backoff = this.#calls.backoff();
-    const onSilence = (silent: GrpcCall, silentMs: number): void => void this.#leave(silent, silentMs);
+    const onSilence = (silent: GrpcCall): void => void this.#leave(silent);
     const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onSilence };
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
@@ -125,14 +122,17 @@ export class WatchStreams {
     }
   }
 
-  /** At etcd, a quiet watch can be far behind the store's revision. Moving it would then end it, although its member may only pause. */
-  async #leave(silent: GrpcCall, silentMs: number): Promise<void> {
-    if (this.#nextRevision > 0 && silentMs < COMPACTED_WAIT_MS) {
+  /**
+   * Leaves a silent connection if the watch can resume on another. A quiet watch's revision may be compacted, so that moving would end the
+   * watch, although its connection may only stall. Such a watch stays until the heartbeat gives the connection up.
+   */
+  async #leave(silent: GrpcCall): Promise<void> {
+    if (this.#nextRevision > 0) {
       const request = { key: this.#range.key, revision: this.#nextRevision, countOnly: true, serializable: true };
       try {
         await this.#calls.call(SERVICES['etcdserverpb.KV'].Range, request, { signal: this.#settings.signal });
       } catch (error) {
-        if (error instanceof ClientError && error.code === 'compacted') return;
+        if (!(error instanceof ClientError) || error.code !== 'future-revision') return;
       }
     }
     leave(silent);

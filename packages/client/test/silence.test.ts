@@ -14,7 +14,7 @@ class Scene {
     uploadBytes: () => this.uploadBytes,
     ping: () => (this.pings += 1),
     probe: () => (this.probes += 1),
-    silent: (silentMs) => this.reports.push(silentMs),
+    silent: () => this.reports.push(this.nowMs),
     nowMs: () => this.nowMs,
   });
 
@@ -54,7 +54,7 @@ test('a silence is reported after 350 ms and then every second, until a byte arr
   const scene = new Scene();
   assert.equal(scene.untilSilent(), 350);
   scene.pass(2_000);
-  assert.deepEqual([scene.reports, scene.pings], [[250, 1_250, 2_250], 1]);
+  assert.deepEqual([scene.reports, scene.pings], [[350, 1_350, 2_350], 1]);
   scene.respond();
   assert.equal(scene.silence.isSilent, false);
 });

@@ -95,7 +95,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
     assert.equal((await events.next()).value?.keyValue.modRevision, 8);
   });
 
-  test('keeps a watch for a while that a compaction would end elsewhere', async (t) => {
+  test('keeps a watch that a compaction would end elsewhere, until the connection is lost', async (t) => {
     const paths: string[] = [];
     const compacted = await fakeServer((stream, path) => {
       paths.push(path.split('/').at(-1) ?? '');
@@ -103,18 +103,18 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
       stream.respond({ ':status': 200, 'content-type': 'application/grpc', ...status }, { endStream: true });
     });
     const { link } = await pair(t, () => put(7));
-    const client = new Client({ endpoints: [link.endpoint, compacted.endpoint] });
+    const client = new Client({ endpoints: [link.endpoint, compacted.endpoint], keepAliveMs: 600_000 });
     t.after(() => Promise.all([client.close(), compacted.stop()]));
     const watch = client.watch({ key: 'a', startRevision: 5 });
     const events = watch[Symbol.asyncIterator]();
     await events.next();
-    const next = events.next();
+    const ended = failure(events.next());
     link.isSilent = true;
     await failure(client.kv.get('a'));
-    await waitUntil(() => paths.length >= 3, 'the watch has looked twice');
-    assert.deepEqual([paths.slice(0, 3), watch.resumptions], [['Range', 'Range', 'Range'], 0]);
-    await client.close();
-    await next;
+    await waitUntil(() => paths.length >= 6, 'the watch has looked five times');
+    assert.deepEqual([new Set(paths), watch.resumptions], [new Set(['Range']), 0]);
+    link.cut();
+    assert.equal((await ended).code, 'compacted');
   });
 
   test('loses the renewals in time', async (t) => {

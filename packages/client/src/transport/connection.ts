@@ -87,7 +87,7 @@ export class Connection implements Carrier {
   readonly #heartbeat: Heartbeat;
   readonly #silence: Silence;
   /** Undefined if the client has no other member to go to. */
-  readonly #onSilence: ((silentMs: number) => void) | undefined;
+  readonly #onSilence: (() => void) | undefined;
   #ticker: NodeJS.Timeout | undefined;
   /** Number of calls that wait for a response. */
   #waitingCount = 0;
@@ -111,7 +111,7 @@ export class Connection implements Carrier {
   #onReady: () => void = () => undefined;
 
   /** `dials` is the number of earlier connections to this origin. */
-  constructor(origin: string, dials: number, owner: ConnectionOwner, onSilence?: (silentMs: number) => void) {
+  constructor(origin: string, dials: number, owner: ConnectionOwner, onSilence?: () => void) {
     const { settings, security } = owner;
     const { socket, isSecure, authority } = dial(origin, security, dials);
     this.origin = origin;
@@ -196,8 +196,8 @@ export class Connection implements Carrier {
   }
 
   /** Lets each call decide whether it goes to another member. */
-  offerToLeave(silentMs: number): void {
-    for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call, silentMs);
+  offerToLeave(): void {
+    for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call);
   }
 
   /** Starts a call. The connection must be open. */
@@ -288,7 +288,7 @@ export class Connection implements Carrier {
         this.#startTicks();
       },
       probe: () => void this.#owner.probe(this),
-      silent: (silentMs) => this.#onSilence?.(silentMs),
+      silent: () => this.#onSilence?.(),
       nowMs: () => performance.now(),
     });
   }

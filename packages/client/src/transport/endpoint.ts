@@ -11,7 +11,7 @@ import { Connection, type ConnectionOwner } from './connection.js';
 const REDIAL_MS = 125;
 const REDIAL_MS_MAX = 2_000;
 
-type OnSilence = (silentMs: number) => void;
+type OnSilence = () => void;
 
 export class Endpoint {
   readonly origin: string;
@@ -48,10 +48,10 @@ export class Endpoint {
   }
 
   /** Offers the calls of a silent member to move. A connection with only quiet watches has yet to notice the silence, and moves too. */
-  offerToLeave(silentMs: number): void {
+  offerToLeave(): void {
     const { isSilent } = this;
     const left = [...this.#used].filter(({ isRetired }) => isSilent || isRetired);
-    if (left.some((one) => one.isSilent)) for (const connection of left) connection.offerToLeave(silentMs);
+    if (left.some((one) => one.isSilent)) for (const connection of left) connection.offerToLeave();
   }
 
   /** Resolves when requests can be sent. Rejects after the connect timeout. */

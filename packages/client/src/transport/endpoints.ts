@@ -22,7 +22,7 @@ export class Endpoints {
     this.#owner = owner;
     this.#canMove = origins.length > 1 || socketPathOf(origins[0] ?? '') === undefined;
     this.#listed = origins.map((origin) => {
-      const onSilence = (silentMs: number): void => void this.#leave(endpoint, silentMs);
+      const onSilence = (): void => void this.#leave(endpoint);
       const endpoint: Endpoint = new Endpoint(origin, owner, this.#canMove ? onSilence : undefined);
       return endpoint;
     });
@@ -84,14 +84,14 @@ export class Endpoints {
   }
 
   /** Moves the calls of a silent member, once another member can take them. A failed search is repeated with the silence's next report. */
-  async #leave(silent: Endpoint, silentMs: number): Promise<void> {
+  async #leave(silent: Endpoint): Promise<void> {
     const found = await firstOpen(this.#fromCurrent().filter(({ isSilent }) => !isSilent)).then(
       ({ endpoint }) => endpoint,
       async () => (silent.isSilent && (await silent.redial()) ? silent : undefined),
     );
     if (found === undefined) return;
     if (this.#current.isSilent || this.#current.ready === undefined) this.#current = found;
-    silent.offerToLeave(silentMs);
+    silent.offerToLeave();
   }
 
   async #searchAll(): Promise<Connection> {

@@ -44,7 +44,7 @@ export interface GrpcRequest extends RequestHead {
   readonly onSilence?: OnSilence | undefined;
 }
 
-export type OnSilence = (call: GrpcCall, silentMs: number) => void;
+export type OnSilence = (call: GrpcCall) => void;
 
 /** Ends a call at a silent member with an error after which calls move to the next endpoint. */
 export function leave(call: GrpcCall): void {

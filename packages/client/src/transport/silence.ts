@@ -32,7 +32,7 @@ export interface SilenceOwner {
   /** Sends a small request, whose response lets the client ping again. */
   probe(): void;
   /** Called when the member has become silent, and again every second. */
-  silent(silentMs: number): void;
+  silent(): void;
   nowMs(): number;
 }
 
@@ -119,7 +119,7 @@ export class Silence {
     if (this.isSilent ? this.#quietMs < this.#reportAtMs : !this.#isOverdue()) return;
     this.isSilent = true;
     this.#reportAtMs = this.#quietMs + REPORT_MS;
-    this.#owner.silent(this.#quietMs);
+    this.#owner.silent();
   }
 
   #isOverdue(): boolean {
