@@ -2,21 +2,26 @@
  * Repeats an optimistic write, which reads first and commits only if nothing that it read has changed.
  *
  * If n callers change one key and all repeat at once, each round has one winner, which makes n² attempts. So the callers of one store take
- * turns once one of them has lost. Only one caller of each process then competes, and processes keep out of each other's way by random
+ * turns (turns.ts) once one of them has lost. Only one caller of each process then competes, and processes keep out of each other's way by random
  * pauses. Turns and pauses only save attempts: the commit's conditions alone make a write correct.
  */
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
+import { StoreError } from './errors.js';
+import { type Line, Turns } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
-/**
- * One attempt. Before its commit, it gives `mayCommit` the names of what it has both read and changed. If that returns false, other callers
- * are waiting for one of these, and the attempt ends as a conflict.
- */
-export type ContendedAttempt<Result> = (
-  mayCommit: (names: readonly string[]) => boolean,
-) => Promise<Result | typeof CONFLICT>;
+export interface OptimisticWrite<Result> {
+  readonly left: () => Bounds;
+  /**
+   * One attempt, which must fail once the bounds are reached. Just before its commit, it gives `mayCommit` the names of what it has both read
+   * and changed. If that returns false, the attempt ends as a conflict.
+   */
+  attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT>;
+  /** Returns the error of a write that conflicts have left no time. `busy` is the name for which it had to wait, if any. */
+  refusal(busy: string | undefined): Error;
+}
 
 /** Milliseconds after which a turn no longer holds up the next caller. Its function may hang, always lose, or wait for that very caller. */
 const TURN_MS_MAX = 1_000;
@@ -30,61 +35,80 @@ const PAUSE_ATTEMPTS = 2;
 const GAP_CHANCE = 1 / 16;
 const GAP_ATTEMPTS = 4;
 
-interface Turn {
-  readonly begun: Promise<unknown>;
-  readonly end: () => void;
+/** Whether the error reports the end of these bounds, and not that of another call's. Timers may fire a moment early. */
+export function isOutOfTime(error: unknown, { deadlineMs = Infinity }: Bounds): boolean {
+  return error instanceof StoreError && error.code === 'timeout' && deadlineMs <= 5;
 }
 
 export class Contention {
   readonly #clock: Clock;
   readonly #random: () => number;
-  /** For each name that callers wait for, the end of the last one's turn. */
-  readonly #lastTurns = new Map<string, Promise<unknown>>();
+  readonly #turns = new Turns();
 
   constructor(clock: Clock, random: () => number) {
     this.#clock = clock;
     this.#random = random;
   }
 
-  /** Runs `attempt` until it has no conflict. The attempt itself must fail once the bounds in `left` are reached. */
-  async run<Result>(left: () => Bounds, attempt: ContendedAttempt<Result>): Promise<Result> {
+  /** Makes attempts until one has no conflict. */
+  async run<Result>(write: OptimisticWrite<Result>): Promise<Result> {
     let names: readonly string[] = [];
-    const first = await attempt((contended) => {
+    const first = await write.attempt((contended) => {
       names = contended;
-      return !names.some((name) => this.#lastTurns.has(name));
+      return !names.some((name) => this.#turns.isClaimed(name));
     });
     if (first !== CONFLICT) return first;
-    const turn = this.#enqueue(names);
-    let gapMs = 0;
-    let stopTimer: (() => void) | undefined;
-    try {
-      await bounded(this.#clock, left(), 'rejected', () => turn.begun);
-      stopTimer = this.#clock.after(TURN_MS_MAX, turn.end);
-      for (;;) {
-        const begunMs = this.#clock.nowMs();
-        const result = await attempt(() => true);
-        const tookMs = this.#clock.nowMs() - begunMs;
-        if (result !== CONFLICT) {
-          if (this.#random() < GAP_CHANCE) gapMs = GAP_ATTEMPTS * tookMs;
-          return result;
-        }
-        await this.#pause(this.#random() * PAUSE_ATTEMPTS * tookMs, left().signal);
-      }
-    } finally {
-      stopTimer?.();
-      void this.#pause(gapMs).then(turn.end);
-    }
+    const line = this.#turns.lineFor(names);
+    const busy = line.name !== undefined && this.#turns.isClaimed(line.name) ? line.name : undefined;
+    const result = await this.#inTurn(write, line, names);
+    if (result === CONFLICT) throw write.refusal(busy);
+    return result;
   }
 
-  /** A caller joins the queues of all its names at once, so no two callers can wait for each other. */
-  #enqueue(names: readonly string[]): Turn {
-    const begun = Promise.all(names.flatMap((name) => this.#lastTurns.get(name) ?? []));
-    let end!: () => void;
-    const ended: Promise<void> = Promise.all([begun, new Promise<void>((resolve) => (end = resolve))]).then(() => {
-      for (const name of names) if (this.#lastTurns.get(name) === ended) this.#lastTurns.delete(name);
-    });
-    for (const name of names) this.#lastTurns.set(name, ended);
-    return { begun, end };
+  /** Waits for a turn, and makes attempts in it. Returns CONFLICT if the time is too short. */
+  async #inTurn<Result>(
+    write: OptimisticWrite<Result>,
+    line: Line,
+    names: readonly string[],
+  ): Promise<Result | typeof CONFLICT> {
+    const clock = this.#clock;
+    const leftMs = (): number => write.left().deadlineMs ?? Infinity;
+    const givenMs = leftMs();
+    if (!line.mayJoin(givenMs)) return CONFLICT;
+    const turn = this.#turns.join(line, names);
+    let gapMs = 0;
+    let turnBegunMs: number | undefined;
+    let stopTimer: (() => void) | undefined;
+    try {
+      await bounded(clock, write.left(), 'rejected', () => turn.begun);
+      stopTimer = clock.after(TURN_MS_MAX, turn.end);
+      for (let hasTime = line.mayBegin(givenMs, leftMs()); hasTime; hasTime = line.mayCommit(leftMs())) {
+        const begunMs = clock.nowMs();
+        turnBegunMs ??= begunMs;
+        let sentMs: number | undefined;
+        const result = await write.attempt(() => {
+          if (line.mayCommit(leftMs())) sentMs = clock.nowMs();
+          return sentMs !== undefined;
+        });
+        if (sentMs !== undefined) line.noteCommit(Math.min(clock.nowMs() - sentMs, TURN_MS_MAX));
+        const tookMs = clock.nowMs() - begunMs;
+        if (result !== CONFLICT) {
+          if (this.#random() < GAP_CHANCE) gapMs = Math.min(GAP_ATTEMPTS * tookMs, PAUSE_MS_MAX);
+          return result;
+        }
+        await this.#pause(Math.min(this.#random() * PAUSE_ATTEMPTS * tookMs, leftMs()), write.left().signal);
+      }
+      line.noteMiss(givenMs);
+    } catch (error) {
+      if (!isOutOfTime(error, write.left())) throw error;
+      line.noteMiss(givenMs);
+      if ((error as StoreError).outcome === 'unknown') throw error;
+    } finally {
+      stopTimer?.();
+      if (turnBegunMs !== undefined) line.noteTurn(Math.min(clock.nowMs() - turnBegunMs + gapMs, TURN_MS_MAX));
+      void this.#pause(gapMs).then(turn.end);
+    }
+    return CONFLICT;
   }
 
   /** A timer would lengthen a shorter pause to a millisecond. */

@@ -5,7 +5,7 @@ import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { type Bounds, budget } from '../common/bounds.js';
-import { CONFLICT } from '../common/contention.js';
+import { CONFLICT, type OptimisticWrite } from '../common/contention.js';
 import { copyOf } from '../common/copy.js';
 import { StoreError } from '../common/errors.js';
 import { endable } from '../common/generators.js';
@@ -124,7 +124,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const left = budget(this.#store.clock, taken);
     const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
     const writes = BasicStore.writesOf(this.#store);
-    return await writes.contention.run<Output>(left, async (mayCommit) => {
+    const attempt: OptimisticWrite<Output>['attempt'] = async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
       // Check for the marker key, which exists if an update with this `once` id was already applied.
       // Read the marker after the value. Otherwise a delayed earlier attempt could commit between the two reads, and the callback would be
@@ -153,7 +153,12 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // The store may have skipped this write, because an earlier write had the same `once` id. Read the key again to return the value
       // that is really stored. An error of that read would wrongly say that nothing was written.
       return ((await this.get(left()).catch(() => undefined)) as Output | undefined) ?? written;
-    });
+    };
+    const refusal = (): StoreError => {
+      const message = `the update cannot commit within ${taken.deadlineMs} ms, so nothing was written`;
+      return new StoreError('timeout', 'rejected', `${message}: other writes keep changing ${textOf(this.#key)}`);
+    };
+    return await writes.contention.run({ left, attempt, refusal });
   }
 
   /**

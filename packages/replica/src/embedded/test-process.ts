@@ -136,7 +136,9 @@ export class TestProcess implements Backend {
   }
 
   txn(request: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
-    return this.#call(true, call, () => this.#backend.txn(request, {}));
+    const { success = [], failure = [] } = request;
+    const isWrite = [...success, ...failure].some(({ requestRange }) => requestRange === undefined);
+    return this.#call(isWrite, call, () => this.#backend.txn(request, {}));
   }
 
   compact(revision: number, call: CallOptions): Promise<void> {

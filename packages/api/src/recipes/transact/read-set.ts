@@ -1,9 +1,9 @@
 /** The reads of one run of a transaction's function. All see one revision, and become the conditions of the commit. */
-import { type Span, spanOf } from '../../arguments/key-order.js';
+import { contains, type Span, spanOf } from '../../arguments/key-order.js';
 import type { KeyRange } from '../../arguments/selection.js';
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
-import { idOf } from '../../common/octets.js';
+import { idOf, textOfId } from '../../common/octets.js';
 import type { Backend, Condition, KeyValue, RangeResult } from '../../store/backend.js';
 import { readKeys } from '../../store/kv.js';
 import { when } from '../../store/operations.js';
@@ -69,6 +69,28 @@ export class ReadSet {
     return [...keys, ...ranges.map(({ start }) => start)];
   }
 
+  /** Describes the keys and ranges that this run has found in another state than an earlier run. */
+  changedSince(earlier: ReadSet): readonly string[] {
+    const changed = new Set<string>();
+    for (const id of new Set([...this.#keys.keys(), ...earlier.#keys.keys()])) {
+      const [now, before] = [this.#keys.get(id), earlier.#keys.get(id)];
+      if (now !== undefined && before !== undefined) {
+        if (now.modRevision !== before.modRevision) changed.add(textOfId(id));
+      } else if ((now ?? before)?.modRevision !== 0) {
+        const ranges = [...(now === undefined ? this : earlier).#ranges.values()];
+        const range = ranges.find(({ condition }) => contains(spanOf(condition), id));
+        if (range !== undefined) changed.add(described(range.selected));
+      }
+    }
+    return [...changed];
+  }
+
+  /** Describes all guarded ranges and keys. */
+  get guarded(): readonly string[] {
+    const ranges = Array.from(this.#ranges.values(), ({ selected }) => described(selected));
+    return [...ranges, ...Array.from(this.#keys.keys(), textOfId)];
+  }
+
   #guardKey(key: Uint8Array, modRevision: number): void {
     this.#keys.set(idOf(key), when.modRevision(key, '=', modRevision));
   }
@@ -99,4 +121,8 @@ export class ReadSet {
       throw error;
     }
   }
+}
+
+function described({ start }: Span): string {
+  return start === '\0' ? 'the range from the first key' : `the range from ${textOfId(start)}`;
 }

@@ -4,9 +4,10 @@
  */
 import { checks } from '../../arguments/kinds.js';
 import { type Bounds, bounded, budget } from '../../common/bounds.js';
-import { CONFLICT } from '../../common/contention.js';
+import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
 import { invalid, isTooLarge, messageOf, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
+import { textOfId } from '../../common/octets.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { COMMIT, type CommitOptions } from '../../store/txn.js';
@@ -19,6 +20,8 @@ type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
 
 /** The deadline at a store that has no default of its own. */
 const DEADLINE_MS = 10_000;
+/** The most keys and ranges that an error lists. */
+const LISTED_MAX = 3;
 const UNAWAITED =
   "the transaction's function has ended before one of its reads, so nothing was written: await every read";
 
@@ -31,52 +34,49 @@ export async function transact<Result>(
   const work = checks.callback<Work<Result>>()('the function', given);
   const taken = checks.optionsOf('transact', options, COMMIT);
   const deadlineMs = taken.deadlineMs ?? BasicStore.backendOf(store).callTimeoutMs ?? DEADLINE_MS;
-  const left = budget(store.clock, { ...taken, deadlineMs });
-  const call = new TransactCall(store, work, taken, left);
-  let conflicts = 0;
+  const call = new TransactCall(store, work, { ...taken, deadlineMs });
   try {
-    return await BasicStore.writesOf(store).contention.run(left, async (mayCommit) => {
-      const result = await call.attempt(mayCommit);
-      if (result === CONFLICT) conflicts += 1;
-      return result;
-    });
+    return await BasicStore.writesOf(store).contention.run(call);
   } catch (cause) {
-    const isTimeout = cause instanceof StoreError && cause.code === 'timeout' && cause.outcome === 'rejected';
-    // A timeout with time left is that of another call in the function. Timers may fire a moment early.
-    if (!isTimeout || (left().deadlineMs ?? 0) > 5) throw cause;
+    if (!isOutOfTime(cause, call.left()) || (cause as StoreError).outcome === 'unknown') throw cause;
     const message = `the transaction has not committed within ${deadlineMs} ms, so nothing was written`;
-    if (conflicts === 0) throw new StoreError('timeout', 'rejected', message, { cause });
-    throw new StoreError('conflict', 'rejected', `${message}: other writes have changed what it read`, { cause });
+    throw new StoreError('timeout', 'rejected', message, { cause });
   }
 }
 
-class TransactCall<Result> {
+class TransactCall<Result> implements OptimisticWrite<Result> {
+  readonly left: () => Bounds;
   readonly #store: BasicStore;
   readonly #work: Work<Result>;
   readonly #guards: Guards;
-  readonly #left: () => Bounds;
+  readonly #deadlineMs: number | undefined;
+  /** The reads of the last three runs, newest first. The deadline may have cut the newest short. */
+  #runs: readonly ReadSet[] = [];
   /**
    * A second run may write other keys than the first, or none, so the record of `once` cannot belong to the written keys. It belongs to the
    * id, as if that were a key.
    */
   readonly #scope: Transaction['scope'];
 
-  constructor(store: BasicStore, work: Work<Result>, { fence, once }: Guards, left: () => Bounds) {
+  constructor(store: BasicStore, work: Work<Result>, options: CommitOptions) {
+    const { fence, once } = options;
     this.#store = store;
     this.#work = work;
     this.#guards = { ...(fence && { fence }), ...(once !== undefined && { once: `transact ${once}` }) };
     this.#scope = once === undefined ? undefined : [op.put(once, '')];
-    this.#left = left;
+    this.#deadlineMs = options.deadlineMs;
+    this.left = budget(store.clock, options);
   }
 
   async attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT> {
     // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own id.
     const { revision, first } = await this.#lookUp();
     if (first !== undefined) return savedResultOf(first) as Result;
-    const [reads, writes] = [new ReadSet(BasicStore.backendOf(this.#store), this.#left, revision), new WriteSet()];
+    const [reads, writes] = [new ReadSet(BasicStore.backendOf(this.#store), this.left, revision), new WriteSet()];
+    this.#runs = [reads, ...this.#runs.slice(0, 2)];
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
-      ran = await bounded(this.#store.clock, this.#left(), 'rejected', async () => ({
+      ran = await bounded(this.#store.clock, this.left(), 'rejected', async () => ({
         result: await this.#run(new Tx(reads, writes)),
         success: await writes.operations(),
       }));
@@ -94,6 +94,21 @@ class TransactCall<Result> {
     return commit.succeeded ? result : CONFLICT;
   }
 
+  refusal(busy: string | undefined): StoreError {
+    const message = `the transaction cannot commit within ${this.#deadlineMs} ms, so nothing was written`;
+    return new StoreError('conflict', 'rejected', `${message}: ${this.#obstacle(busy)}`);
+  }
+
+  /** A failed commit does not say which condition was false, but the next run reads the change. */
+  #obstacle(busy: string | undefined): string {
+    const runs = this.#runs;
+    const changed = runs.slice(1).flatMap((earlier, at) => runs[at]?.changedSince(earlier) ?? []);
+    if (busy !== undefined) changed.unshift(textOfId(busy));
+    if (changed.length > 0) return `other writes keep changing ${listed(changed)}`;
+    if (runs.some(({ isCompacted }) => isCompacted)) return 'a compaction has discarded the revision that it read';
+    return `another write has changed a part of what it read: ${listed(runs.flatMap(({ guarded }) => guarded))}`;
+  }
+
   async #run(tx: Tx): Promise<Result> {
     try {
       const result = await this.#work(tx);
@@ -109,7 +124,7 @@ class TransactCall<Result> {
     const { once } = this.#guards;
     if (once === undefined) return { revision: 0 };
     try {
-      return await BasicStore.writesOf(this.#store).lookUp(once, this.#scope ?? [], this.#left());
+      return await BasicStore.writesOf(this.#store).lookUp(once, this.#scope ?? [], this.left());
     } catch (cause) {
       if (!(cause instanceof StoreError) || cause.code !== 'permission-denied') throw cause;
       const advice =
@@ -120,7 +135,7 @@ class TransactCall<Result> {
 
   async #commit(transaction: Transaction): Promise<GuardedResult> {
     try {
-      return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.#left() });
+      return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.left() });
     } catch (cause) {
       if (!isTooLarge(cause)) throw cause;
       const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
@@ -130,6 +145,12 @@ class TransactCall<Result> {
       throw new StoreError('request-too-large', 'invalid', message, { cause });
     }
   }
+}
+
+function listed(names: readonly string[]): string {
+  const distinct = [...new Set(names)];
+  const rest = distinct.length > LISTED_MAX ? ` and ${distinct.length - LISTED_MAX} more` : '';
+  return distinct.slice(0, LISTED_MAX).join(', ') + rest;
 }
 
 function savedResultOf({ note }: FirstWrite): unknown {

@@ -1,0 +1,128 @@
+/**
+ * Lets the callers of one store take turns on names, such as keys.
+ *
+ * A caller waits in the line of its busiest name only, so 300 customers who pay one shop do not block their own accounts. At the front of
+ * that line it claims all its names, and its turn begins when the earlier claims on them have ended.
+ */
+
+/** The weight of the newest duration in a line's means. The means start at 0, so that one stalled commit does not refuse a whole burst. */
+const WEIGHT = 1 / 8;
+/** The share of its time for which a new caller of an overloaded line may expect to wait. */
+const WAIT_SHARE_MAX = 0.8;
+/** The share of its time that a caller of an overloaded line needs for its turn. A pause of the process then leaves no outcome unknown. */
+const SPARE_SHARE = 0.05;
+
+function meanWith(meanMs: number, tookMs: number): number {
+  return meanMs + WEIGHT * (tookMs - meanMs);
+}
+
+/**
+ * The callers that wait for one name, and the pace of their turns. In an overloaded line that served everybody, each caller would reach
+ * the front just before its deadline, and none would see the response to its commit.
+ */
+export class Line {
+  /** Undefined for the own line of a caller without names. */
+  readonly name: string | undefined;
+  /** For each caller in order, the function that claims its names. */
+  readonly callers: Set<() => void> = new Set();
+  #turnMs = 0;
+  #commitMs = 0;
+  /** The longest time in milliseconds that has not been enough for a caller. */
+  #missedMs = 0;
+
+  constructor(name: string | undefined) {
+    this.name = name;
+  }
+
+  noteTurn(tookMs: number): void {
+    this.#turnMs = meanWith(this.#turnMs, tookMs);
+  }
+
+  noteCommit(tookMs: number): void {
+    this.#commitMs = meanWith(this.#commitMs, tookMs);
+  }
+
+  noteMiss(givenMs: number): void {
+    this.#missedMs = Math.max(this.#missedMs, givenMs);
+  }
+
+  /** Whether a caller with `givenMs` until its deadline should wait at all. */
+  mayJoin(givenMs: number): boolean {
+    return !this.#isOverloadedFor(givenMs) || this.callers.size * this.#turnMs <= WAIT_SHARE_MAX * givenMs;
+  }
+
+  /** Whether a caller should use its turn, instead of leaving the turn to a caller with more time. */
+  mayBegin(givenMs: number, leftMs: number): boolean {
+    if (this.callers.size === 1 || !this.#isOverloadedFor(givenMs)) return this.mayCommit(leftMs);
+    return leftMs > Math.max(SPARE_SHARE * givenMs, 2 * this.#turnMs);
+  }
+
+  mayCommit(leftMs: number): boolean {
+    return leftMs > 2 * this.#commitMs;
+  }
+
+  /**
+   * Estimates count only after a caller with a similar deadline has run out of time. The first turns of a burst are its slowest, so an
+   * earlier estimate would refuse callers that the line can serve.
+   */
+  #isOverloadedFor(givenMs: number): boolean {
+    return this.#missedMs > WAIT_SHARE_MAX * givenMs;
+  }
+}
+
+export interface Turn {
+  readonly begun: Promise<unknown>;
+  /** Ends the turn, or the wait for it. Safe to call twice. */
+  readonly end: () => void;
+}
+
+export class Turns {
+  /** The lines that have callers. */
+  readonly #lines = new Map<string | undefined, Line>();
+  /** For each claimed name, the end of its last claim. */
+  readonly #claims = new Map<string, Promise<unknown>>();
+
+  /** Whether a caller has its turn on the name, or is next. */
+  isClaimed(name: string): boolean {
+    return this.#claims.has(name);
+  }
+
+  /** Returns the line of the busiest name. */
+  lineFor(names: readonly string[]): Line {
+    const loadOf = (name: string): number => (this.#lines.get(name)?.callers.size ?? 0) + Number(this.isClaimed(name));
+    if (names.length === 0) return new Line(undefined);
+    const busiest = names.reduce((best, name) => (loadOf(name) > loadOf(best) ? name : best));
+    return this.#lines.get(busiest) ?? new Line(busiest);
+  }
+
+  join(line: Line, names: readonly string[]): Turn {
+    let claimed: Turn | undefined;
+    let claim!: () => void;
+    const begun = new Promise((resolve) => {
+      claim = () => resolve((claimed ??= this.#claim(names)).begun);
+    });
+    if (line.callers.add(claim).size === 1) {
+      if (line.name !== undefined) this.#lines.set(line.name, line);
+      claim();
+    }
+    const end = (): void => {
+      if (!line.callers.delete(claim) || claimed === undefined) return;
+      claimed.end();
+      const [next] = line.callers;
+      if (next === undefined) this.#lines.delete(line.name);
+      else next();
+    };
+    return { begun, end };
+  }
+
+  /** A caller claims all its names at once, so no two callers can wait for each other. */
+  #claim(names: readonly string[]): Turn {
+    const begun = Promise.all(names.flatMap((name) => this.#claims.get(name) ?? []));
+    let end!: () => void;
+    const ended: Promise<void> = Promise.all([begun, new Promise<void>((resolve) => (end = resolve))]).then(() => {
+      for (const name of names) if (this.#claims.get(name) === ended) this.#claims.delete(name);
+    });
+    for (const name of names) this.#claims.set(name, ended);
+    return { begun, end };
+  }
+}

@@ -1,0 +1,168 @@
+/** Offers a key, a lock and a semaphore more calls than they can serve, on the virtual clock. Overload may cost only the surplus. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { Store, StoreError } from '@quorate/api';
+import { pause } from '@quorate/api/common/clock';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+
+const LOAD_MS = 60_000;
+const DEADLINE_MS = 10_000;
+/** A slow network keeps a key's capacity, and thus the number of calls, small. */
+const NETWORK = { seed: 1, delayMs: 80 };
+
+type Call = (store: Store) => Promise<unknown>;
+
+interface Ending {
+  readonly kind: string;
+  readonly message: string;
+  readonly atMs: number;
+  readonly tookMs: number;
+}
+
+function count(store: Store, ...keys: readonly string[]): Promise<void> {
+  return store.transact(async (tx) => {
+    const found = await tx.getMany(keys);
+    for (const [at, key] of keys.entries()) tx.put(key, String(Number(found[at]?.value ?? 0) + 1));
+  });
+}
+
+const CALLS: Readonly<Record<string, Call>> = {
+  'transact()': (store) => count(store, 'busy'),
+  'update()': (store) =>
+    store
+      .value('busy')
+      .json({ initial: 0 })
+      .update((old) => old + 1, { deadlineMs: DEADLINE_MS }),
+};
+
+async function endingOf({ clock }: Store, call: Promise<unknown>): Promise<Ending> {
+  const begunMs = clock.nowMs();
+  const { kind, message } = await call.then(
+    () => ({ kind: 'ok', message: '' }),
+    (error: StoreError) => error,
+  );
+  return { kind, message, atMs: clock.nowMs(), tookMs: clock.nowMs() - begunMs };
+}
+
+async function settled<Result>({ clock }: TestStore, work: Promise<Result>): Promise<Result> {
+  const over = work.then(() => true);
+  while (!(await Promise.race([over, clock.advance(1_000)])));
+  return await work;
+}
+
+/** Starts calls at a steady rate, however many are still running. */
+async function offer(stores: readonly Store[], calls: number, forMs: number, call: Call): Promise<Ending[]> {
+  const endings: Promise<Ending>[] = [];
+  for (let at = 0; at < calls; at++) {
+    const store = stores[at % stores.length] as Store;
+    endings.push(endingOf(store, call(store)));
+    await pause(store.clock, forMs / calls);
+  }
+  return await Promise.all(endings);
+}
+
+/** Runs `load` beside transactions on other keys. Returns the load's result, and the mean time of those transactions. */
+async function measured<Result>(
+  processes: number,
+  load: (stores: readonly Store[]) => Promise<Result>,
+): Promise<readonly [Result, number]> {
+  const first = testStore(NETWORK);
+  const stores = Array.from({ length: processes }, () => first.another());
+  const quiet = offer(stores, 60, LOAD_MS, (store) => count(store, `quiet/${store.random()}`));
+  const [result, others] = await settled(first, Promise.all([load(stores), quiet]));
+  await Promise.all([first, ...stores].map((store) => store.close()));
+  return [result, others.reduce((sum, { tookMs }) => sum + tookMs, 0) / others.length];
+}
+
+/** Returns the number of calls that four callers complete in LOAD_MS, each one after another. */
+async function capacityOf(stores: readonly Store[], call: Call): Promise<number> {
+  let calls = 0;
+  const caller = async (store: Store): Promise<void> => {
+    while (store.clock.nowMs() < LOAD_MS) if ((await endingOf(store, call(store))).kind === 'ok') calls += 1;
+  };
+  await Promise.all([0, 1, 2, 3].map((at) => caller(stores[at % stores.length] as Store)));
+  return calls;
+}
+
+for (const [name, call] of Object.entries(CALLS)) {
+  for (const processes of [1, 4]) {
+    test(`${name} keeps its rate at three and ten times its capacity, processes: ${processes}`, async (t) => {
+      const [capacity, usualMs] = await measured(processes, (stores) => capacityOf(stores, call));
+      for (const times of [3, 10]) {
+        const [endings, othersMs] = await measured(processes, (all) => offer(all, times * capacity, LOAD_MS, call));
+        const confirmed = endings.filter(({ kind, atMs }) => kind === 'ok' && atMs <= LOAD_MS);
+        const late = confirmed.filter(({ atMs }) => atMs > LOAD_MS / 2).length;
+        const unknown = endings.filter(({ kind }) => kind === 'outcome-unknown').length;
+        const figures = JSON.stringify({
+          times,
+          capacity,
+          confirmed: confirmed.length,
+          late,
+          unknown,
+          usualMs,
+          othersMs,
+        });
+        t.diagnostic(figures);
+        assert.ok(Math.min(confirmed.length, 2 * late) > 0.8 * capacity, figures);
+        assert.ok(unknown < endings.length / 100, figures);
+        assert.ok(othersMs <= 2 * usualMs, figures);
+        for (const { kind, message } of endings)
+          if (kind !== 'ok' && kind !== 'outcome-unknown') assert.match(message, /busy/);
+      }
+    });
+  }
+}
+
+test('a lasting overload is refused at once, and the refused calls write nothing', async () => {
+  await using store = testStore(NETWORK);
+  const endings = await settled(
+    store,
+    offer([store], 600, 30_000, () => count(store, 'busy')),
+  );
+  const refused = endings.slice(300).filter(({ kind }) => kind === 'conflict');
+  assert.ok(refused.filter(({ tookMs }) => tookMs < 200).length > 0.9 * refused.length);
+  assert.equal(await store.value('busy').json().get(), endings.filter(({ kind }) => kind === 'ok').length);
+});
+
+test('a burst that needs nearly all of its deadline is served whole, also beside an impatient caller', async () => {
+  await using store = testStore({ seed: 1, delayMs: 20 });
+  const burst = offer([store], 225, 1_000, () => count(store, 'busy'));
+  const impatient = pause(store.clock, 300).then(() =>
+    assert.rejects(store.value('busy').text().update(String, { deadlineMs: 200 }), /keep changing busy/),
+  );
+  const [endings] = await settled(store, Promise.all([burst, impatient]));
+  assert.deepEqual(new Set(endings.map(({ kind }) => kind)), new Set(['ok']));
+  assert.ok(endings.some(({ tookMs }) => tookMs > 0.9 * DEADLINE_MS));
+});
+
+test('a caller that waits for a busy key blocks none of its other keys', async () => {
+  await using store = testStore({ seed: 1, delayMs: 20 });
+  const payments = Promise.all(Array.from({ length: 100 }, (_, at) => count(store, `accounts/${at}`, 'shop')));
+  let next = 0;
+  const others = offer([store], 100, 1_000, () => count(store, `accounts/${next++}`));
+  const [endings] = await settled(store, Promise.all([others, payments]));
+  assert.ok(endings.every(({ kind, tookMs }) => kind === 'ok' && tookMs < 400));
+});
+
+test('a caller of two busy keys gets its turn', async () => {
+  await using store = testStore(NETWORK);
+  const loads = ['a', 'b'].map((key) => offer([store], 100, 12_000, () => count(store, key)));
+  const both = pause(store.clock, 1_000).then(() => endingOf(store, count(store, 'a', 'b')));
+  const [{ kind, tookMs }] = await settled(store, Promise.all([both, ...loads]));
+  assert.ok(kind === 'ok' && tookMs < 3_000, `${kind} after ${tookMs} ms`);
+});
+
+test('a long transaction names the key or the range that keeps changing', async () => {
+  await using store = testStore();
+  const other = store.another();
+  const changes = offer([other], 60, 12_000, () => count(other, 'b', `orders/${other.random()}`));
+  const reports = [/keep changing b$/, /keep changing the range from orders\/$/].map((message, at) => {
+    const report = store.transact(async (tx) => {
+      await (at === 0 ? tx.getMany(['a', 'b', 'c']) : tx.range({ prefix: 'orders/' }));
+      await pause(store.clock, 700);
+      tx.put('report', '');
+    });
+    return assert.rejects(report, { kind: 'conflict', message });
+  });
+  await settled(store, Promise.all([changes, ...reports]));
+});
