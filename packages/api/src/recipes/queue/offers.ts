@@ -34,7 +34,9 @@ interface Link {
   /** Number of offers that the dispatcher owes. */
   wanted: number;
   claimedRevision: number;
-  unsent: { wanted: number; spares: number; returned: string[]; skipped: JobRevision[] } | undefined;
+  unsent:
+    | { wanted: number; spares: number; declined: string[]; returned: string[]; skipped: JobRevision[] }
+    | undefined;
 }
 
 type Application = Omit<Applicant, 'receive'>;
@@ -44,8 +46,8 @@ export class Offers {
   readonly #owner: OffersOwner;
   /** The offers that wait for a slot, oldest first. */
   readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number }>();
-  /** The offers that wait for the worker's previous attempt at the same job to end. */
-  readonly #early = new Map<string, JobOffer>();
+  /** The ids of jobs that were offered before the worker's previous attempt at them had ended. */
+  readonly #declined = new Set<string>();
   /** The id of the offer that has a free slot, but may not start yet (isolation.ts). */
   #awaited: string | undefined;
   #link: Link | undefined;
@@ -110,7 +112,6 @@ export class Offers {
 
   drop(id: string): void {
     this.#held.delete(id);
-    this.#early.delete(id);
   }
 
   claimed(revision: number): void {
@@ -119,9 +120,7 @@ export class Offers {
 
   /** Reports that no slot is occupied with the job any more. */
   release(id: string): void {
-    const offer = this.#early.get(id);
-    this.#early.delete(id);
-    if (offer !== undefined) this.#hold(offer);
+    if (this.#declined.delete(id) && this.#link !== undefined) this.#requestOf(this.#link).returned.push(id);
   }
 
   skip(job: JobRevision): void {
@@ -162,7 +161,7 @@ export class Offers {
   #switchTo(link: Link | undefined): void {
     this.#link = link;
     this.#held.clear();
-    this.#early.clear();
+    this.#declined.clear();
   }
 
   #receive(response: DispatchResponse, isFirst: boolean): void {
@@ -175,9 +174,15 @@ export class Offers {
   }
 
   #hold(offer: JobOffer): void {
-    if (this.#owner.isBusyWith(offer.id)) return void this.#early.set(offer.id, offer);
+    if (this.#owner.isBusyWith(offer.id)) return this.#decline(offer.id);
     this.#held.set(offer.id, { offer, sinceMs: this.#store.clock.nowMs() });
     this.#returnAfter(HELD_MS);
+  }
+
+  /** A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs meanwhile. */
+  #decline(id: string): void {
+    this.#declined.add(id);
+    if (this.#link !== undefined) this.#requestOf(this.#link).declined.push(id);
   }
 
   #returnAfter(delayMs: number): void {
@@ -202,7 +207,7 @@ export class Offers {
   /** Returns the next request, which gathers what all slots have to say at this moment. */
   #requestOf(link: Link): NonNullable<Link['unsent']> {
     if (link.unsent === undefined) {
-      link.unsent = { wanted: 0, spares: 0, returned: [], skipped: [] };
+      link.unsent = { wanted: 0, spares: 0, declined: [], returned: [], skipped: [] };
       void Promise.resolve().then(() => this.#send(link));
     }
     return link.unsent;

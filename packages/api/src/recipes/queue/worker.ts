@@ -233,7 +233,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     });
     this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
-    // The release may have left an offer or an orphan for another slot.
+    // The release may have left an orphan for another slot.
     this.fill();
     if (taken === undefined) this.#release(next.id);
     return taken === 'apart' ? await this.#take(next) : taken;

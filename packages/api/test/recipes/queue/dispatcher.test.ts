@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import { testStore } from '@quorate/replica/test-store';
-import { clientOf, wait } from './fleet.js';
+import type { Applicant } from '@quorate/api/store/backend';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { clientOf, PLACES, wait } from './fleet.js';
 
 test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {
   const store = testStore();
@@ -100,3 +101,44 @@ test('a job whose offer has lapsed does not go back to the frozen worker while t
   await store.clock.advance(1_000);
   assert.equal(runs.length, 8);
 });
+
+/** Returns a process whose workers decline no offers, like those of release 0.8.0. */
+function olderClientOf(member: TestStore): TestStore {
+  const client = clientOf(member);
+  const backend = Store.backendOf(client);
+  const { dispatch = assert.fail } = backend;
+  const older = (worker: Applicant): Applicant => ({
+    ...worker,
+    receive: (response, ask) => worker.receive(response, (request) => ask({ ...request, declined: [] })),
+  });
+  Object.assign(backend, { dispatch: (worker: Applicant, signal: AbortSignal) => dispatch(older(worker), signal) });
+  return client;
+}
+
+for (const [place, processOf] of Object.entries({ ...PLACES, 'that hears of no declined offer': olderClientOf })) {
+  test(`a lone worker goes on beside lost jobs that still run, and repeats them later, with a dispatcher ${place}`, async () => {
+    for (const options of [{}, { rateLimit: { count: 1, perMs: 100 } }]) {
+      const store = testStore();
+      const [client, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];
+      void client.queue<string>('q', options).work(
+        async ({ value }, { signal }) => {
+          runs.push(value);
+          await wait(client, value === 'long' ? 60_000 : 1);
+          signal.throwIfAborted();
+        },
+        { parallel: 4 },
+      );
+      for (let job = 0; job < 3; job++) await queue.add('long');
+      await store.clock.advance(1_000);
+      client.pause();
+      await store.clock.advance(15_000);
+      client.resume();
+      await store.clock.advance(5_000);
+      for (const value of 'abcd') await queue.add(value);
+      await store.clock.advance(processOf === olderClientOf ? 10_000 : 1_000);
+      assert.deepEqual(runs.splice(0), ['long', 'long', 'long', 'a', 'b', 'c', 'd']);
+      await store.clock.advance(60_000);
+      assert.deepEqual(runs, ['long', 'long', 'long']);
+    }
+  });
+}

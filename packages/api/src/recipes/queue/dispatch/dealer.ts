@@ -33,6 +33,15 @@ interface News {
   readonly spares: JobOffer[];
 }
 
+function note(byJob: Map<string, Set<Applicant>>, id: string, worker: Applicant): void {
+  byJob.set(id, (byJob.get(id) ?? new Set()).add(worker));
+}
+
+function forget(byJob: Map<string, Set<Applicant>>, id: string, worker: Applicant): void {
+  const workers = byJob.get(id);
+  if (workers?.delete(worker) && workers.size === 0) byJob.delete(id);
+}
+
 export class Dealer {
   readonly #store: BasicStore;
   readonly #backlog: Backlog;
@@ -49,6 +58,8 @@ export class Dealer {
   readonly #offers = new Map<string, Offer>();
   /** The workers that may still count on a lapsed offer, by the job's id. */
   readonly #lapsed = new Map<string, Set<Applicant>>();
+  /** The workers that have declined a job, by the job's id. */
+  readonly #declined = new Map<string, Set<Applicant>>();
   readonly #news = new Map<Applicant, News>();
   /** Number of ready jobs that may be passed over. It grows when another dispatcher's workers win offered jobs, so that the two part ways. */
   #spread = 0;
@@ -61,7 +72,8 @@ export class Dealer {
 
   /** Number of records in memory. */
   get size(): number {
-    let size = this.#offers.size + this.#lapsed.size * Math.ceil(this.#workers.size / WORKERS_PER_RECORD);
+    const sets = this.#lapsed.size + this.#declined.size;
+    let size = this.#offers.size + sets * Math.ceil(this.#workers.size / WORKERS_PER_RECORD);
     for (const permits of this.#permits.values()) size += 1 + permits.size;
     return size;
   }
@@ -80,7 +92,7 @@ export class Dealer {
     this.#wanted.delete(worker);
     if (this.#byLease.get(worker.lease) === worker) this.#byLease.delete(worker.lease);
     for (const offer of this.#offers.values()) if (offer.worker === worker) this.#end(offer);
-    for (const [id, workers] of this.#lapsed) if (workers.delete(worker) && workers.size === 0) this.#lapsed.delete(id);
+    for (const byJob of [this.#lapsed, this.#declined]) for (const id of byJob.keys()) forget(byJob, id, worker);
     this.#deal();
     this.#respond();
   }
@@ -108,12 +120,19 @@ export class Dealer {
   }
 
   #hear(worker: Applicant, request: MessageInit<DispatchRequest>): void {
-    const { wanted = 0, spares = 0, returned = [], skipped = [], claimedRevision = 0 } = request;
+    const { wanted = 0, spares = 0, declined = [], returned = [], skipped = [], claimedRevision = 0 } = request;
     if (!this.#workers.has(worker)) return;
     this.#workers.set(worker, claimedRevision);
     this.#silent.delete(worker);
     for (const { id = '', revision = 0 } of skipped) this.#backlog.skip(id, revision);
+    for (const id of declined) {
+      const offer = this.#offers.get(id);
+      if (offer?.worker === worker) this.#end(offer);
+      else if (!this.#lapsed.get(id)?.has(worker)) continue;
+      note(this.#declined, id, worker);
+    }
     for (const id of returned) {
+      forget(this.#declined, id, worker);
       const offer = this.#offers.get(id);
       if (offer?.worker === worker) this.#end(offer);
     }
@@ -143,11 +162,9 @@ export class Dealer {
 
   /** Returns false if no job may start at this worker now. */
   #offer(worker: Applicant, kind: 'offers' | 'spares'): boolean {
-    const entry = this.#next();
+    const entry = this.#next(worker);
     if (entry === undefined) return false;
     const { id, modRevision } = entry;
-    // A frozen worker would otherwise get its lapsed jobs back whenever the sound workers are busy for a moment.
-    if (this.#silent.has(worker) && this.#lapsed.get(id)?.has(worker)) return false;
     const permit = worker.permits === 0 ? 0 : this.#permitsOf(worker.periodMs).reserve(worker.permits, id);
     if (permit === undefined) return false;
     entry.isOffered = true;
@@ -159,13 +176,16 @@ export class Dealer {
     return true;
   }
 
-  /** Returns the first ready job, or after lost races, another of the same priority. */
-  #next(): BacklogJob | undefined {
+  /** Returns the first ready job that the worker may get, or after lost races, another of the same priority. */
+  #next(worker: Applicant): BacklogJob | undefined {
     const { ready, isPaused } = this.#backlog;
-    const first = isPaused ? undefined : ready.at(0);
+    // A frozen worker would otherwise get its lapsed jobs back whenever the sound workers are busy for a moment.
+    const suits = ({ id }: BacklogJob): boolean =>
+      !this.#declined.get(id)?.has(worker) && !(this.#silent.has(worker) && this.#lapsed.get(id)?.has(worker));
+    const first = isPaused ? undefined : ready.first(suits);
     if (first === undefined || this.#spread === 0) return first;
     const other = ready.at(Math.floor(this.#store.random() * Math.min(this.#spread + 1, ready.size)));
-    return other?.priority === first.priority ? other : first;
+    return other?.priority === first.priority && suits(other) ? other : first;
   }
 
   #end({ entry, worker, permit }: Offer): void {
@@ -178,6 +198,7 @@ export class Dealer {
   #withdraw(id: string): void {
     for (const worker of this.#lapsed.get(id) ?? []) this.#newsFor(worker).withdrawn.push(id);
     this.#lapsed.delete(id);
+    this.#declined.delete(id);
     const offer = this.#offers.get(id);
     if (offer === undefined) return;
     this.#newsFor(offer.worker).withdrawn.push(id);
@@ -199,7 +220,7 @@ export class Dealer {
       // The backlog lags while it reads a page. A worker that is ahead of it has probably used its offer.
       if ((this.#workers.get(worker) ?? 0) > this.#backlog.revision) continue;
       this.#silent.add(worker);
-      this.#lapsed.set(entry.id, (this.#lapsed.get(entry.id) ?? new Set()).add(worker));
+      note(this.#lapsed, entry.id, worker);
       this.#end(offer);
     }
     this.#deal();

@@ -15,6 +15,8 @@ export interface Ranked extends Rank {
 }
 
 export const NOT_READY = -1;
+/** Most jobs that first() passes over, so that a worker that declines every job cannot keep a member busy. */
+const PASSED_MAX = 1_024;
 
 export function byPriorityAndAge(one: Rank, other: Rank): number {
   return other.priority - one.priority || one.rankRevision - other.rankRevision;
@@ -36,6 +38,22 @@ export class ReadyJobs<Job extends Ranked> {
   /** Returns the first job for index 0. Other small indexes have jobs near the front. */
   at(index: number): Job | undefined {
     return this.#heap.items[index];
+  }
+
+  /** Returns the first job that suits. After PASSED_MAX others, it settles for a later job or none. */
+  first(suits: (job: Job) => boolean): Job | undefined {
+    const { items } = this.#heap;
+    const indexes = [0];
+    let best: Job | undefined;
+    let passed = 0;
+    for (const index of indexes) {
+      const job = items[index];
+      if (job === undefined || (best !== undefined && isBefore(best, job))) continue;
+      if (suits(job)) best = job;
+      else if (++passed < PASSED_MAX) indexes.push(2 * index + 1, 2 * index + 2);
+      else if (passed === PASSED_MAX) indexes.push(items.length - 1);
+    }
+    return best;
   }
 
   sorted(): readonly Job[] {
