@@ -93,6 +93,35 @@ export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
   return oneMs !== otherMs && isRound(oneMs) && isRound(otherMs);
 }
 
+/** Most milliseconds by which the clocks and delays of a countdown's callers may differ. */
+const SKEW_MS_MAX = 5_000;
+
+function commonDivisor(one: number, other: number): number {
+  return other === 0 ? one : commonDivisor(other, one % other);
+}
+
+/**
+ * Whether `periodMs` may be a later value of a countdown, such as the whole seconds until the next minute. Earlier calls with the same
+ * count had `earlierMs`, of which `leftMs` is left. The countdown's step is unknown, but divides both periods.
+ */
+export function continuesCountdown(periodMs: number, earlierMs: number, leftMs: number): boolean {
+  const skewMs = Math.min(SKEW_MS_MAX, periodMs / 2, earlierMs / 2);
+  return (
+    periodMs <= earlierMs + skewMs && leftMs > 0 && leftMs <= periodMs + commonDivisor(earlierMs, periodMs) + skewMs
+  );
+}
+
+/** Selects the keys of all periodPrefix() of a name. The range ends at ':', the character after '9'. */
+export function periodsRange(prefix: string): { readonly from: string; readonly to: string } {
+  return { from: `${prefix}@0`, to: `${prefix}@:` };
+}
+
+/** Returns the periodPrefix() with which a key in periodsRange() begins, or undefined if the key belongs to a longer name. */
+export function periodPrefixIn(prefix: string, key: string): string | undefined {
+  const [part] = /^@\d+ms\//.exec(key.slice(prefix.length)) ?? [];
+  return part && prefix + part;
+}
+
 /** Returns the prefix for a rate limit's period that finds the keys below its name's `prefix` in use by another period. */
 export function periodPrefix(prefix: string, periodMs: number): string {
   return `${prefix}@${periodMs}ms/`;

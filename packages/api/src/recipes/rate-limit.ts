@@ -13,7 +13,14 @@
  *
  * Each `perMs` of a name has its own keys. Quorate's leader chooses them (limit-periods.ts in @quorate/store), and windowOf() does so elsewhere.
  */
-import { arePeriodsApart, BUCKET_KEY, periodPrefix } from '@quorate/proto/updates';
+import {
+  arePeriodsApart,
+  BUCKET_KEY,
+  continuesCountdown,
+  periodPrefix,
+  periodPrefixIn,
+  periodsRange,
+} from '@quorate/proto/updates';
 import { CALL, type CallOptions } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
@@ -29,8 +36,8 @@ export interface RateLimitOptions extends CallOptions {
   /** Number of calls in `perMs` milliseconds, and the largest burst. */
   readonly count: number;
   /**
-   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Each round value is a separate limit of the name. Rounded up
-   * to seconds on etcd.
+   * Length of the window, or the time in which an empty bucket fills, in milliseconds. Each round value is a separate limit of the name, unless
+   * it counts down. Rounded up to seconds on etcd.
    */
   readonly perMs: number;
   /**
@@ -117,7 +124,7 @@ async function checkHere(
   left: () => Bounds,
 ): Promise<RateLimitResult> {
   for (;;) {
-    const { window, condition } = await windowOf(prefix, ttlMs, (at) => readWindow(store, at, count, left));
+    const { window, condition } = await windowOf(store, prefix, count, ttlMs, left);
     // Ignore the slots that are left over from a time when the limit was higher.
     const taken = window.slots.filter(({ number }) => number < count);
     const free = count - taken.length - window.unlisted;
@@ -128,7 +135,7 @@ async function checkHere(
     for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
     }
-    const isTaken = await take(store, `${window.prefix}${slot}`, ttlMs, condition, left());
+    const isTaken = await take(store, `${window.prefix}${slot}`, count, ttlMs, condition, left());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
 }
@@ -151,15 +158,47 @@ async function readWindow(
   count: number,
   left: () => Bounds,
 ): Promise<SlidingWindow> {
-  // The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN.
-  const numberOf = ({ key }: KeyValue): number => Number(textOf(key).slice(prefix.length));
   let read = await store.kv.range({ ...slotRange(prefix), limit: LISTED_MAX, ...left() });
-  const isSparse = read.count <= count * SPARSE && read.keyValues.every((found) => numberOf(found) < count);
+  const isSparse = read.count <= count * SPARSE && read.keyValues.every((found) => numberOf(prefix, found) < count);
   if (read.count > LISTED_MAX && !isSparse) read = await store.kv.range({ ...slotRange(prefix), ...left() });
-  const slots = read.keyValues
-    .map((found) => ({ ...found, number: numberOf(found) }))
-    .filter(({ number }) => number >= 0);
-  return { prefix, slots, unlisted: read.count - read.keyValues.length };
+  return { prefix, slots: slotsAmong(read.keyValues, prefix), unlisted: read.count - read.keyValues.length };
+}
+
+/** The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN. */
+function numberOf(prefix: string, { key }: KeyValue): number {
+  return Number(textOf(key).slice(prefix.length));
+}
+
+function slotsAmong(keyValues: readonly KeyValue[], prefix: string): SlidingWindow['slots'] {
+  return keyValues
+    .map((found) => ({ ...found, number: numberOf(prefix, found) }))
+    .filter(({ key, number }) => number >= 0 && textOf(key).startsWith(prefix));
+}
+
+/** Returns the end of a slot's value, which records the count. The fraction is so small that every release parses the value as the TTL. */
+function countMark(count: number): string {
+  return `.${'0'.repeat(17)}${count}`;
+}
+
+function periodOf({ value }: KeyValue): number {
+  return Number(textOf(value));
+}
+
+/** Whether a check continues a countdown whose calls have these slots. */
+async function isCountdown(
+  store: BasicStore,
+  slots: readonly KeyValue[],
+  count: number,
+  ttlMs: number,
+  call: CallOptions,
+): Promise<boolean> {
+  const [longest] = slots
+    .filter((slot) => textOf(slot.value).endsWith(countMark(count)) && Number.isSafeInteger(periodOf(slot)))
+    .toSorted((one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision);
+  if (longest === undefined) return false;
+  const { remainingSeconds } = await store.leases.timeToLive(longest.lease, call);
+  // The store rounds down, so a slot with 0 seconds still counts.
+  return continuesCountdown(ttlMs, periodOf(longest), remainingSeconds * 1000 + 1);
 }
 
 function remains({ key, value }: KeyValue): Condition {
@@ -168,18 +207,33 @@ function remains({ key, value }: KeyValue): Condition {
 
 /** Finds the window of a period, and the condition under which that choice still holds. */
 async function windowOf(
+  store: BasicStore,
   prefix: string,
+  count: number,
   ttlMs: number,
-  read: (prefix: string) => Promise<SlidingWindow>,
+  left: () => Bounds,
 ): Promise<{ readonly window: SlidingWindow; readonly condition: Condition }> {
-  const plain = await read(prefix);
+  const plain = await readWindow(store, prefix, count, left);
   const [first] = plain.slots;
   // The empty slots of the oldest clients count for any period.
-  if (first !== undefined && !arePeriodsApart(Number(textOf(first.value)) || ttlMs, ttlMs))
+  if (first !== undefined && !arePeriodsApart(periodOf(first) || ttlMs, ttlMs))
     return { window: plain, condition: remains(first) };
+  const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...left() });
+  const read = async (at: string): Promise<SlidingWindow> =>
+    others.count > LISTED_MAX
+      ? await readWindow(store, at, count, left)
+      : { prefix: at, slots: slotsAmong(others.keyValues, at), unlisted: 0 };
   const own = await read(periodPrefix(prefix, ttlMs));
   const [ownFirst] = own.slots;
   if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst) };
+  for (const at of new Set([
+    prefix,
+    ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
+  ])) {
+    const slots = at === prefix ? plain.slots : slotsAmong(others.keyValues, at);
+    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, left())))
+      return { window: at === prefix ? plain : await read(at), condition: remains(slots[0]) };
+  }
   if (first !== undefined) return { window: own, condition: remains(first) };
   return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }
@@ -190,7 +244,7 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
   const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
   // Add a second, because the store rounds the remaining TTL down.
   const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
-  const ttlMs = Number(textOf(oldest.value));
+  const ttlMs = periodOf(oldest);
   // Cap the rounded wait at the slot's exact TTL, which is stored as the key's value. The cap does not apply in two cases:
   // - The value is empty, because an older release wrote the key.
   // - etcd granted a longer lease than requested.
@@ -202,6 +256,7 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
 async function take(
   store: BasicStore,
   key: string,
+  count: number,
   ttlMs: number,
   condition: Condition,
   call: CallOptions,
@@ -210,7 +265,7 @@ async function take(
     const { succeeded } = await store
       .txn()
       .when(when.absent(key), condition)
-      .do(op.put(key, String(ttlMs), { ttlMs }))
+      .do(op.put(key, `${ttlMs}${countMark(count)}`, { ttlMs }))
       .commit(call);
     return succeeded;
   } catch (error) {

@@ -1,7 +1,8 @@
 /** Tests rate limits in a store that is full and with a count that changes, and the token bucket in every kind of store. */
 import assert from 'node:assert/strict';
-import { test } from 'node:test';
+import { type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';
+import { LimitChecks } from '@quorate/api/store/limit-checks';
 import { ClientError } from '@quorate/client';
 import { GRPC_CODES } from '@quorate/proto';
 import { testStore } from '@quorate/replica/test-store';
@@ -222,3 +223,59 @@ test('a period that is computed for each call is one limit', async () => {
   }
   assert.deepEqual(allowed, [true, true, false]);
 });
+
+for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as const) {
+  const algorithm = way === 'token-bucket' ? way : 'sliding-window';
+  const limited = (t: TestContext) => {
+    const store = testStore();
+    if (way === 'checked by the client') t.mock.method(LimitChecks.prototype, 'take', async () => undefined);
+    const allows = async (name: string, count: number, perMs: number): Promise<boolean> =>
+      (await store.rateLimit(name, { count, perMs, algorithm })).allowed;
+    return { clock: store.clock, allows };
+  };
+
+  test(`${way}: a countdown in whole units is one limit in each round, also beside a fixed limit`, async (t) => {
+    for (const unitMs of [1_000, 60_000]) {
+      const { clock, allows } = limited(t);
+      for (let round = 0; round < 2; round++) {
+        const passed = { alone: 0, beside: 0, unround: 0 };
+        for (let left = 12; left > 0; left -= 0.5) {
+          const perMs = Math.ceil(left) * unitMs;
+          if (await allows('alone', 3, perMs)) passed.alone++;
+          if ((await allows('beside', 100, 3_600_000)) && (await allows('beside', 3, perMs))) passed.beside++;
+          if (await allows('unround', 3, perMs - 1)) passed.unround++;
+          await clock.advance(unitMs / 2);
+        }
+        // A bucket refills meanwhile. A new round may find it full or not.
+        const most = algorithm === 'token-bucket' ? passed.unround + 3 : 3;
+        assert.ok(
+          [passed.alone, passed.beside].every((calls) => calls >= 3 && calls <= most),
+          JSON.stringify(passed),
+        );
+      }
+    }
+  });
+
+  test(`${way}: a fixed limit is not taken for the countdown of a longer one`, async (t) => {
+    const { clock, allows } = limited(t);
+    assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));
+    assert.ok(await allows('same end', 5, 60_000));
+    await clock.advance(10_000);
+    assert.ok(await allows('same end', 1, 50_000));
+  });
+}
+
+for (const kind of STORES) {
+  test(`the steps of a countdown share a count, also at the same time, in ${kind.name}`, {
+    skip: kind.skip,
+  }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    for (const algorithm of ['token-bucket', 'sliding-window'] as const) {
+      const call = (hours: number) =>
+        opened.store.rateLimit(`app/${algorithm}`, { count: 3, perMs: hours * 3_600_000, algorithm });
+      const results = [await call(24), ...(await Promise.all([23, 23, 23, 23].map(call)))];
+      assert.equal(results.filter(({ allowed }) => allowed).length, 3);
+    }
+  });
+}

@@ -2,6 +2,7 @@
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import { type Computation, numberIn } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
+import { slotLease } from '@quorate/store/write/take-slot';
 
 const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
   SET: undefined,
@@ -35,7 +36,11 @@ export function updateOf(
     const computation = undefined;
     const update =
       change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
-    return { lease: newLeaseId(), ignoreLease: false, update };
+    return {
+      lease: change === 'TAKE_SLOT' ? slotLease(newLeaseId(), count) : newLeaseId(),
+      ignoreLease: false,
+      update,
+    };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId();

@@ -156,7 +156,7 @@ export class Standalone implements BareMember {
     if (operation.kind === 'auth') this.#store.raiseClusterVersion(VERSIONS.highest);
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
-    const command = withPeriodKeys(this.#store.keyspace, { ...given, operation: timed, timeMs });
+    const command = withPeriodKeys({ store: this.#store, nowMs: () => timeMs }, { ...given, operation: timed, timeMs });
     this.#store.dates.note(Math.floor(Date.now() / 1000), this.#store);
     this.#store.numbered.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);

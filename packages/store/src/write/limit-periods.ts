@@ -4,46 +4,152 @@
  *     quorate/limits/NAME/bucket, NAME/0, ...                    the plain keys, for the period that finds them unused
  *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
  *
+ * A countdown has a new period at each step, and stays at the keys with which it began. It differs from a second limit in that it has the
+ * count of the earlier calls, and ends when they do.
+ *
  * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
  */
-import { arePeriodsApart, BUCKET_KEY, numberIn, periodPrefix } from '@quorate/proto/updates';
-import { DIGITS_MAX } from '../keyspace/found-slots.js';
+import {
+  arePeriodsApart,
+  BUCKET_KEY,
+  continuesCountdown,
+  numberIn,
+  periodPrefix,
+  periodPrefixIn,
+  periodsRange,
+} from '@quorate/proto/updates';
+import { Cursor } from '../keyspace/cursor.js';
+import { DIGITS_MAX, slotNumber } from '../keyspace/found-slots.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
-import { mayKeepIndex } from '../keyspace/slots.js';
-import { type Command, checksLimit, type Key, type PutOperation } from '../model/types.js';
-import { bucketPeriod } from './take-token.js';
+import { mayKeepIndex, slotRange } from '../keyspace/slots.js';
+import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
+import {
+  type Command,
+  checksLimit,
+  type Key,
+  type LeaseId,
+  type LeaseInfo,
+  type PutOperation,
+  type PutUpdate,
+} from '../model/types.js';
+import { recordsCount, slotLease } from './take-slot.js';
+import { bucketPeriod, storedBucket } from './take-token.js';
 
-/** Returns the period of a check of this key that is in the log, but not yet applied. */
-export type PendingPeriod = (key: Key) => number | undefined;
+/** Most periods of a name, and most keys of a window, that the search for a countdown visits. */
+const VISITED_MAX = 16;
 
-/** Returns the command with each check at the keys of its period, or the same object if no check moves. */
-export function withPeriodKeys(keyspace: Keyspace, command: Command, pending?: PendingPeriod): Command {
+/** What the leader knows when it proposes a check. */
+export interface LimitState {
+  readonly store: { readonly keyspace: Keyspace; lease(lease: LeaseId): LeaseInfo | undefined };
+  /** The cluster time. */
+  nowMs(): number;
+  /** Returns a check of this key that is in the log, but not yet applied. */
+  pending?(key: Key): PutUpdate | undefined;
+}
+
+/** Returns the command with each check at the keys of its period, or the same object if no check changes. */
+export function withPeriodKeys(state: LimitState, command: Command): Command {
   const { operation } = command;
   if (operation.kind === 'put') {
-    const put = atPeriodKey(keyspace, operation, pending);
+    const put = atPeriodKey(state, operation);
     return put === operation ? command : { ...command, operation: put };
   }
   // A condition may be about the key that the check names.
   if (operation.kind !== 'txn' || operation.compares.length > 0) return command;
-  const success = operation.success.map((one) => (one.kind === 'put' ? atPeriodKey(keyspace, one, pending) : one));
+  const success = operation.success.map((one) => (one.kind === 'put' ? atPeriodKey(state, one) : one));
   const isSame = success.every((one, at) => one === operation.success[at]);
   return isSame ? command : { ...command, operation: { ...operation, success } };
 }
 
-function atPeriodKey(keyspace: Keyspace, put: PutOperation, pending?: PendingPeriod): PutOperation {
+function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
   const { key, update } = put;
   if (update === undefined || !checksLimit(update)) return put;
   const isBucket = update.tokens !== undefined;
   const suffix = isBucket ? BUCKET_KEY : '';
   const prefix = key.slice(0, key.length - suffix.length);
   if (!key.endsWith(suffix) || !mayKeepIndex(prefix)) return put;
+  const chosen = periodKey(state, prefix, suffix, update);
+  // The count leaves a slot's lease id 52 random bits. Among a million slots, one check in five billion would fail for a taken id.
+  const isTaken = update.slots !== undefined && state.store.keyspace.leases.get(put.lease) !== undefined;
+  if (isTaken) return { ...put, key: chosen, lease: slotLease(put.lease, update.slots) };
+  return chosen === key ? put : { ...put, key: chosen };
+}
+
+function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpdate): Key {
+  const { keyspace } = state.store;
   const periodAt = (at: Key): number | undefined =>
-    pending?.(at) ?? (isBucket ? bucketPeriod(keyspace, at) : windowPeriod(keyspace, at));
-  const own = periodPrefix(prefix, update.ttlMs) + suffix;
+    state.pending?.(at)?.ttlMs ??
+    (check.tokens === undefined ? windowPeriod(keyspace, at) : bucketPeriod(keyspace, at));
+  const [plain, own] = [prefix + suffix, periodPrefix(prefix, check.ttlMs) + suffix];
   // A period stays at its own keys when the plain ones expire, or its earlier calls would no longer count.
-  const isPlain = periodAt(own) === undefined && !arePeriodsApart(periodAt(key) ?? update.ttlMs, update.ttlMs);
-  return isPlain ? put : { ...put, key: own };
+  if (periodAt(own) !== undefined) return own;
+  const plainMs = periodAt(plain);
+  if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
+  for (const other of periodPrefixes(keyspace, prefix))
+    if (isCountdownAt(state, other + suffix, check)) return other + suffix;
+  return plainMs !== undefined && arePeriodsApart(plainMs, check.ttlMs) ? own : plain;
+}
+
+/** Lists the prefixes of a name's periods that have their own keys. */
+function periodPrefixes({ tree, versions }: Keyspace, prefix: Key): readonly Key[] {
+  const { from, to } = periodsRange(prefix);
+  const cursor = new Cursor(tree.root, versions, { key: from, rangeEnd: to }, true);
+  const prefixes: Key[] = [];
+  for (let visited = 0; visited < VISITED_MAX && findsLiveKey(cursor); visited++) {
+    const found = periodPrefixIn(prefix, versions.key(cursor.version));
+    if (found === undefined) cursor.next();
+    else {
+      prefixes.push(found);
+      cursor.seek(tree.root, `${found}\xff`);
+    }
+  }
+  return prefixes;
+}
+
+/** Moves the cursor past deleted keys. Returns false at the end of its range. */
+function findsLiveKey(cursor: Cursor): boolean {
+  while (cursor.version !== NO_VERSION && isTombstone(cursor.version)) cursor.next();
+  return cursor.version !== NO_VERSION;
+}
+
+/** Whether the check continues a countdown whose calls are at `key`. */
+function isCountdownAt(state: LimitState, key: Key, { ttlMs, slots, tokens }: PutUpdate): boolean {
+  const calls = slots === undefined ? bucketCalls(state, key, tokens) : windowCalls(state, key, slots);
+  const pending = state.pending?.(key);
+  if (pending !== undefined && pending.slots === slots && pending.tokens === tokens)
+    calls.push({ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs });
+  if (calls.length === 0) return false;
+  const longestMs = Math.max(...calls.map(({ periodMs }) => periodMs));
+  return continuesCountdown(ttlMs, longestMs, Math.max(...calls.map(({ endMs }) => endMs)) - state.nowMs());
+}
+
+interface EarlierCall {
+  readonly periodMs: number;
+  /** Cluster time of the call, plus its period. */
+  readonly endMs: number;
+}
+
+/** Returns the last call that a bucket has allowed, if it had this count. */
+function bucketCalls({ store }: LimitState, key: Key, count: number | undefined): EarlierCall[] {
+  const bucket = storedBucket(store.keyspace, key);
+  if (bucket === undefined || Number(bucket.tokens) !== count) return [];
+  const [lease, periodMs] = [store.lease(bucket.lease.lease), Number(bucket.ms)];
+  return lease?.ttlMs === undefined ? [] : [{ periodMs, endMs: lease.deadlineMs - lease.ttlMs + periodMs }];
+}
+
+/** Returns those of a window's first calls that had this count. */
+function windowCalls({ store }: LimitState, prefix: Key, count: number): EarlierCall[] {
+  const { tree, record, versions } = store.keyspace;
+  const cursor = new Cursor(tree.root, versions, slotRange(prefix), true);
+  const calls: EarlierCall[] = [];
+  for (let visited = 0; visited < VISITED_MAX && findsLiveKey(cursor); visited++, cursor.next()) {
+    if (slotNumber(versions, cursor.version, prefix.length) === undefined) continue;
+    record.read(cursor.version);
+    const lease = recordsCount(record.lease, count) ? store.lease(record.lease) : undefined;
+    if (lease?.ttlMs !== undefined) calls.push({ periodMs: lease.ttlMs, endMs: lease.deadlineMs });
+  }
+  return calls;
 }
 
 /** A slot's value is its period. The empty slots of the oldest clients count for any period. */

@@ -4,7 +4,7 @@
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { SlotIndex } from '../keyspace/slots.js';
-import { type Key, type PutOperation, putOf } from '../model/types.js';
+import { type Key, type LeaseId, type PutOperation, putOf } from '../model/types.js';
 import type { Control } from './control.js';
 
 export interface LimitDecision {
@@ -19,6 +19,22 @@ export function textBytes(value: number | bigint | string): Uint8Array {
   const bytes = new Uint8Array(text.length);
   for (let at = 0; at < text.length; at++) bytes[at] = text.charCodeAt(at);
   return bytes;
+}
+
+/** The lowest bits of a slot's lease id hold the limit's count, modulo a prime so that round counts differ. */
+const COUNT_BITS = 10n;
+const COUNT_MODULUS = 1_021;
+
+/**
+ * Makes a slot's lease id from a random one. The id records the limit's count for limit-periods.ts. The slot's value cannot, because
+ * members of every release must compute the same value, whereas the id comes with the command.
+ */
+export function slotLease(random: LeaseId, count: number): LeaseId {
+  return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
+}
+
+export function recordsCount(lease: LeaseId, count: number): boolean {
+  return slotLease(lease >> COUNT_BITS, count) === lease;
 }
 
 export function decideSlot(

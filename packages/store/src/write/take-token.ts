@@ -34,7 +34,7 @@ interface StoredBucket {
 }
 
 /** Returns the lease of a bucket and the parts of its value, or undefined if the key is no bucket. */
-function storedBucket({ tree, record, leases }: Keyspace, key: Key): StoredBucket | undefined {
+export function storedBucket({ tree, record, leases }: Keyspace, key: Key): StoredBucket | undefined {
   const head = tree.find(key);
   if (head === NO_VERSION || isTombstone(head)) return undefined;
   record.read(head);

@@ -6,7 +6,7 @@
  */
 
 import type { Entry } from '@quorate/raft';
-import { Cost, costOf, type Key, type LeaseId, type Store } from '@quorate/store';
+import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type Store } from '@quorate/store';
 import type { MarkerUse } from '@quorate/store/keyspace/marker-account';
 import type { Platform } from '../../seams/index.js';
 import { containsCommand } from '../state/command-version.js';
@@ -36,9 +36,9 @@ export class Reservations {
   readonly #markers = new Map<string, PendingMarkers>();
   /** The log index of each grant that is too long for a marker. Behind a revocation, it replaces a short lease of the same id. */
   readonly #longGrants = new Map<LeaseId, number>();
-  /** The period of each key that a pending check of a rate limit names, for each batch. */
-  #olderPeriods: Map<Key, number> | undefined;
-  #newerPeriods: Map<Key, number> | undefined;
+  /** The last pending check of each key of a rate limit, for each batch. */
+  #olderChecks: Map<Key, PutUpdate> | undefined;
+  #newerChecks: Map<Key, PutUpdate> | undefined;
 
   constructor(platform: Platform, store: () => Store) {
     this.#platform = platform;
@@ -93,8 +93,8 @@ export class Reservations {
       if (isReleased || index <= log.applied) this.#longGrants.delete(lease);
     this.#older = isReleased ? new Cost() : this.#newer;
     this.#newer = new Cost();
-    this.#olderPeriods = isReleased ? undefined : this.#newerPeriods;
-    this.#newerPeriods = undefined;
+    this.#olderChecks = isReleased ? undefined : this.#newerChecks;
+    this.#newerChecks = undefined;
     this.#olderIndex = log.lastIndex;
     this.#term = term;
     if (!isNew) return;
@@ -117,8 +117,8 @@ export class Reservations {
   #add(batch: Cost, cost: Cost, index: number): void {
     batch.add(cost);
     if (cost.slots !== undefined) {
-      this.#newerPeriods ??= new Map();
-      for (const { key, update } of cost.slots) if (update !== undefined) this.#newerPeriods.set(key, update.ttlMs);
+      this.#newerChecks ??= new Map();
+      for (const { key, update } of cost.slots) if (update !== undefined) this.#newerChecks.set(key, update);
     }
     if (cost.markers !== undefined) {
       const { author, bytes, heapBytes } = cost.markers;
@@ -136,7 +136,7 @@ export class Reservations {
     this.#grants.set(cost.leaseUser, indexes);
   }
 
-  readonly periodAt = (key: Key): number | undefined => this.#newerPeriods?.get(key) ?? this.#olderPeriods?.get(key);
+  readonly checkAt = (key: Key): PutUpdate | undefined => this.#newerChecks?.get(key) ?? this.#olderChecks?.get(key);
 
   /** Whether a pending put may give the key a large or computed value. */
   mayGrow(key: Key): boolean {

@@ -280,7 +280,9 @@ export class StoreDuties {
     const reservations = this.#reservations;
     reservations.follow(raft.core.log, raft.term);
     const cost = reservations.costOf(data);
-    const command = cost.command && withPeriodKeys(store.keyspace, cost.command, reservations.periodAt);
+    const command =
+      cost.command &&
+      withPeriodKeys({ store, nowMs: () => this.#owner.time.nowMs, pending: reservations.checkAt }, cost.command);
     if (command === undefined || command === cost.command) return this.#reserve(store, data, cost);
     const moved = encodeCommand(this.#owner.platform, command);
     return this.refusalOf(moved) ?? this.#reserve(store, moved, reservations.costOf(moved)) ?? moved;
