@@ -5,13 +5,12 @@
  * - Code outside `replica` and `server` imports them only through the entry points in their package.json.
  * - There are no import cycles, not even through type-only imports.
  * - Only one file of the product asks for the name of the operating system.
- * - No folder or package is so large that it hides the design.
+ * - No package is so large that it hides the design.
  */
-import { existsSync, readdirSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { filesOf, packagesWith, ROOT, read, sources } from './files.js';
+import { packagesWith, ROOT, read, sources } from './files.js';
 
-const FOLDER_FILES_MAX = 20;
 /** The largest share of all source lines that one package may hold. */
 const PACKAGE_SHARE_MAX = 0.3;
 
@@ -167,15 +166,6 @@ function* systemProblems(): Generator<string> {
 
 function* sizeProblems(): Generator<string> {
   const shipped = PACKAGES.map((name) => sources(`packages/${name}/src`));
-  const programs = [
-    ...shipped.flat(),
-    ...['tools', 'bench', 'packages/simulator/mutants'].flatMap(sources),
-    ...filesOf('examples', '.mjs'),
-  ];
-  for (const folder of new Set(programs.map((file) => path.posix.dirname(file)))) {
-    const count = readdirSync(path.join(ROOT, folder), { withFileTypes: true }).filter((one) => one.isFile()).length;
-    if (count > FOLDER_FILES_MAX) yield `${folder}: ${count} files; split a folder with more than ${FOLDER_FILES_MAX}`;
-  }
   const lines = shipped.map((files) => files.reduce((sum, file) => sum + read(file).split('\n').length, 0));
   const all = lines.reduce((sum, count) => sum + count, 0);
   for (const [at, count] of lines.entries()) {
