@@ -5,3 +5,7 @@ export { checkState, checkTransition, type RaftSnapshot, snapshotState } from '.
 export { type Envelope, RaftCluster, type RaftClusterOptions } from './cluster.js';
 export { Interaction } from './interaction.js';
 export { type DurableState, emptyDisk, type MachineState, TestMember } from './test-member.js';
+
+// Release 0.1.0 exported these names.
+export { RaftCluster as Cluster, type RaftClusterOptions as ClusterOptions } from './cluster.js';
+export type { DurableState as Disk } from './test-member.js';
