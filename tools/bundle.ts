@@ -53,7 +53,8 @@ function isPageUpToDate(): boolean {
 }
 
 function isUpToDate(): boolean {
-  const inputs = packagesWith('src').map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
+  const shipped = packagesWith('src').filter((name) => name !== 'testkit');
+  const inputs = shipped.map((name) => newestMs(path.join(PACKAGES, name, 'dist', 'src')));
   const tools = [
     SELF,
     PAGE_MODULE,

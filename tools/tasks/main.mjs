@@ -2,13 +2,23 @@
 import { fileURLToPath } from 'node:url';
 import { compile, generate, install, node } from './steps.mjs';
 
+const PRODUCT = 'tools/tsconfig.product.json';
+
+function buildProduct() {
+  install();
+  console.error('building Quorate; the first time takes up to a minute');
+  compile(PRODUCT);
+}
+
 function build() {
   install();
+  console.error('building Quorate and its tests; the first time takes a minute or two');
   compile('.');
 }
 
 function check() {
   build();
+  console.error('checking formatting, lint, types, layout, links and generated files');
   node('node_modules/@biomejs/biome/bin/biome', 'ci', '--colors=off', '.');
   node('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
   node('node_modules/typescript/bin/tsc', '-p', 'examples');
@@ -21,25 +31,27 @@ const TASKS = {
   install,
   generate,
   build,
+  'build-product': buildProduct,
   check,
   // The cluster and the test runner are imported, so that they get this process's signals and remaining arguments.
   async start() {
-    build();
+    buildProduct();
+    console.error('starting the members');
     await import('../dist/cluster.js');
   },
   async test() {
-    check();
+    build();
     await import('../dist/run-tests.js');
   },
   package() {
-    console.error('building the package, which can take a few minutes');
     build();
+    console.error('making the package');
     node('tools/dist/assemble.js');
     node('tools/dist/pack.js');
   },
   // npm runs this task after it has installed the dependencies, as in an install from a git URL.
   prepare() {
-    compile('tools');
+    compile(PRODUCT);
     node('tools/dist/assemble.js');
   },
 };

@@ -1,8 +1,9 @@
 /** Installs, generates and compiles, each only if its inputs have changed. This file is JavaScript, because it installs the compiler. */
 import { spawnSync } from 'node:child_process';
-import { readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 
-const INSTALLED = 'node_modules/.quorate-installed';
+/** npm lists the installed packages in this file, once an install is complete. */
+const INSTALLED = 'node_modules/.package-lock.json';
 const TSC = 'node_modules/typescript/bin/tsc';
 const PROTO = 'packages/proto';
 const GENERATED = ['common/tables', 'messages/messages', 'messages/services'].map(
@@ -49,16 +50,30 @@ function requireNodeVersion() {
   process.exit(1);
 }
 
+/**
+ * @param {string} lockfile
+ * @returns {Record<string, { version?: string, optional?: boolean }>}
+ */
+function packagesIn(lockfile) {
+  return existsSync(lockfile) ? JSON.parse(readFileSync(lockfile, 'utf8')).packages : {};
+}
+
+/** Whether each package of the lockfile is installed in its version. Optional packages may be for other systems. */
+function isInstalled() {
+  const installed = packagesIn(INSTALLED);
+  return Object.entries(packagesIn('package-lock.json')).every(([name, { version, optional }]) =>
+    name in installed ? installed[name]?.version === version : name === '' || optional,
+  );
+}
+
 export function install() {
-  const manifests = ['.', ...pathsIn('packages')].map((folder) => `${folder}/package.json`);
-  if (isUpToDate([INSTALLED], ['package-lock.json', ...manifests])) return;
   requireNodeVersion();
+  if (isInstalled()) return;
   // At a higher log level, npm warns that a library of the tests asks for Node.js 22, although it works on 20.
   const command = 'npm ci --include=dev --no-fund --no-audit --ignore-scripts --loglevel=error';
-  console.log(command);
+  console.error(`installing the dependencies: ${command}`);
   // npm is a batch file on Windows, which only a shell can start.
   exitIfFailed(spawnSync(command, { shell: true, stdio: 'inherit' }));
-  writeFileSync(INSTALLED, '');
 }
 
 export function generate() {
@@ -67,7 +82,7 @@ export function generate() {
   node(`${PROTO}/dist/generator/main.js`);
 }
 
-/** @param {string} project The folder of a tsconfig.json. */
+/** @param {string} project A tsconfig file, or the folder of a tsconfig.json. */
 export function compile(project) {
   generate();
   node(TSC, '-b', project);
