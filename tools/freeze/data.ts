@@ -20,6 +20,18 @@ const HOUR_MS = 3_600_000;
 /** A member stores its backup's URL, so the URL names the cluster's folder without a path of this machine. It works on Linux only. */
 const BACKUP_URL = 'file:///proc/self/cwd/backup';
 
+/** Leaves a kept result, and two groups whose jobs were added in another order than that of their ids. */
+async function fillGroups(app: ClientStore, name: string): Promise<void> {
+  const queue = app.queue(name, { keepDoneMs: CENTURY_MS });
+  const stop = new AbortController();
+  const working = queue.work(() => 'the result', { signal: stop.signal });
+  await queue.add('kept', { id: 'kept', group: 'a' });
+  await queue.finished('kept');
+  stop.abort();
+  await working;
+  for (const id of ['a3', 'b2', 'a1', 'b1', 'a2']) await queue.add(id, { id, group: id.charAt(0) });
+}
+
 /** Writes each kind of data below `app/NAME/`, and adds a role and a user of that name. */
 async function fill(root: ClientStore, app: ClientStore, name: string): Promise<void> {
   const at = `app/${name}/`;
@@ -42,6 +54,9 @@ async function fill(root: ClientStore, app: ClientStore, name: string): Promise<
   await app.lock(`${at}lock`, { ttlMs: HOUR_MS });
   await app.semaphore(`${at}semaphore`, { count: 2, ttlMs: HOUR_MS });
   await app.rateLimit(`${at}limit`, { count: 3, perMs: CENTURY_MS });
+  await app.rateLimit(`${at}two-limits`, { count: 5, perMs: CENTURY_MS });
+  for (let call = 0; call < 2; call++) await app.rateLimit(`${at}two-limits`, { count: 4, perMs: CENTURY_MS / 2 });
+  await fillGroups(app, `${at}groups`);
   await app.queue(`${at}jobs`).add('waiting', { id: 'waiting' });
   await app.queue(`${at}jobs`).add('delayed', { id: 'delayed', delayMs: CENTURY_MS });
   // The schedule ends when its store closes, after the member's end.

@@ -7,7 +7,6 @@ import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
-import { QUORATE_VERSION } from '@quorate/server/common/version';
 
 export type ReleaseVersion = `${number}.${number}.${number}`;
 export type Part = 'programs' | 'data' | 'names';
@@ -39,11 +38,10 @@ export function frozenVersions(part: Part): readonly ReleaseVersion[] {
     .toSorted(compare);
 }
 
-/** Returns the newest frozen release before the present version, which is itself frozen shortly before its tag. */
+/** Returns the release in the changelog's second section. The first section describes the present code, with or without a version. */
 export function previousRelease(): ReleaseVersion {
-  const version = frozenVersions('programs').findLast((one) => compare(one, QUORATE_VERSION) < 0);
-  if (version === undefined) throw new Error(`no release before ${QUORATE_VERSION} is frozen`);
-  return version;
+  const headings = readFileSync(path.join(ROOT, 'CHANGELOG.md'), 'utf8').match(/(?<=^## ).*/gm);
+  return headings?.[1] as ReleaseVersion;
 }
 
 /** Returns a release's highest cluster version, from the table of the upgrade page. */

@@ -6,7 +6,7 @@ import { test } from 'node:test';
 import { VERSIONS } from '@quorate/replica/internal';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
-import { frozenFile, previousRelease, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
+import { frozenFile, previousRelease } from '@quorate/testkit/releases/frozen';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');
@@ -28,10 +28,9 @@ test('the packages, the chart and the changelog have the version that the progra
   assert.equal(/^## (?!Unreleased)(.*)$/m.exec(read('CHANGELOG.md'))?.[1], QUORATE_VERSION);
 });
 
-test("the changelog's release before the present one is frozen, and is the tests' previous release", () => {
-  const version = [...read('CHANGELOG.md').matchAll(/^## (?!Unreleased)(.*)$/gm)][1]?.[1] as ReleaseVersion;
+test('the previous release is frozen', () => {
+  const version = previousRelease();
   const missing = (['programs', 'data', 'names'] as const).filter((part) => !existsSync(frozenFile(part, version)));
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
-  assert.equal(previousRelease(), version);
 });

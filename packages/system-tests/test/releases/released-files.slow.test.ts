@@ -111,6 +111,26 @@ for (const version of frozenVersions('data')) {
       }
     });
 
+    if (version.localeCompare('0.8.0', 'en', { numeric: true }) >= 0) {
+      it('groups keep their order, results stay, and two limits on one name go on counting', async (t) => {
+        await new Site(t, version, 'plain').member('data', async (store) => {
+          for (const at of PREFIXES) {
+            const limit = (count: number, perMs: number) => store.rateLimit(`${at}two-limits`, { count, perMs });
+            assert.equal((await limit(5, CENTURY_MS)).remaining, 3);
+            assert.equal((await limit(4, CENTURY_MS / 2)).remaining, 1);
+
+            const queue = store.queue(`${at}groups`);
+            assert.equal((await queue.finished('kept'))?.result, 'the result');
+            const ran: string[] = [];
+            const done = new AbortController();
+            await queue.work(({ id }) => ran.push(id) === 5 && done.abort(), { parallel: 4, signal: done.signal });
+            const orders = ['a', 'b'].map((group) => ran.filter((id) => id.startsWith(group)).join());
+            assert.deepEqual(orders, ['a3,a1,a2', 'b2,b1']);
+          }
+        });
+      });
+    }
+
     for (const kind of KINDS) {
       it(`the ${kind} backup verifies, and restores its latest moment and an earlier one`, async (t) => {
         const site = new Site(t, version, kind);
