@@ -22,16 +22,16 @@ run3: build-in-turn ## start the third member (.env3)
 
 run-test: test ## the same as `make test`
 
-test: ## check, then run the first tier of tests, which needs no other program; the last line counts them
+test: ## run the quick tests, which need no other program; TEST_FILES='wal http' runs those files instead
 	@$(TASK) test $(TEST_FILES)
 
-test-all: test ## `make test`, then `make test-rest`
+test-all: test check ## `make test`, `make check`, then `make test-rest`
 	@$(MAKE) --no-print-directory test-rest
 
-test-rest: build ## install etcd and other programs into .tools/, and run the tests that `make test` leaves out
+test-rest: build ## install etcd and other programs into .tools/, and run the slow tests, which `make test` leaves out
 	@sh tools/install-test-tools.sh
 	@node --version | grep -q '^v24\.' || $(MAKE) --no-print-directory test-node24
-	@node tools/dist/run-tests.js --second-tier --costs $(if $(SHORT),--short)
+	@node tools/dist/run-tests.js --slow --costs
 
 # TLS, streams and the buffer pool differ between versions of Node.js, so these tests run on a second one.
 test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
@@ -44,7 +44,7 @@ test-windows: build ## the installed package and the portable tests with the Win
 
 test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and back; needs micromamba and Go
 	@sh tools/install-test-tools.sh kubernetes
-	@KUBERNETES=1 node tools/dist/run-tests.js --verbose test/kubeadm/
+	@CI=true node tools/dist/run-tests.js --verbose test/kubeadm/
 
 test-guest: package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
 	@node packages/system-tests/dist/test/guest/bin.js $(PARTS)
@@ -67,7 +67,7 @@ build: ## compile everything that changed
 
 # The members may be started at the same time, and two installs at once would leave node_modules broken.
 build-in-turn:
-	@$(if $(shell command -v flock),flock Makefile) $(MAKE) --no-print-directory build
+	@$(if $(shell command -v flock),flock Makefile) $(TASK) build-product
 
 package: ## make the archive that `npm install` takes, and print its path
 	@$(TASK) package

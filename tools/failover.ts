@@ -6,13 +6,15 @@ import path from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { prepareEnvironments } from './tests/environment.js';
 
-const TEST = fileURLToPath(new URL('../../packages/system-tests/dist/test/failover/failover.test.js', import.meta.url));
+const TEST = fileURLToPath(
+  new URL('../../packages/system-tests/dist/test/failover/failover.slow.test.js', import.meta.url),
+);
 
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-failover-'));
 // Ctrl-C ends only the test, so that this process can remove the test's files.
 process.on('SIGINT', () => {});
 try {
-  const env = { CELLS: 'all', ...(await prepareEnvironments(scratch)).secondTier, TMPDIR: scratch };
+  const env = { CELLS: 'all', ...(await prepareEnvironments(scratch)).slow, TMPDIR: scratch };
   process.exitCode = spawnSync(process.execPath, ['--test-reporter=spec', TEST], { env, stdio: 'inherit' }).status ?? 1;
 } finally {
   rmSync(scratch, { recursive: true, force: true, maxRetries: 5 });

@@ -1,4 +1,4 @@
-/** Runs the tests. The last line of output is `N passed, N failed`. */
+/** Runs the tests. The output ends with `N passed, N failed`, and with the command for the tests that were left out. */
 import { setMaxListeners } from 'node:events';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { availableParallelism, cpus, tmpdir } from 'node:os';
@@ -7,19 +7,18 @@ import { parseArgs } from 'node:util';
 import { ROOT } from './files.js';
 import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
-import { compiledOf, matches, testFiles } from './tests/files.js';
+import { compiledOf, isQuick, matches, testFiles } from './tests/files.js';
 import { Report } from './tests/report.js';
-import { isFirstTier, LONGEST, NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
+import { NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
 import { type Limits, runInProcess } from './tests/test-process.js';
 
-const USAGE = `node tools/dist/run-tests.js [OPTION...] [FRAGMENT...]
+const USAGE = `npm test -- [OPTION...] [FRAGMENT...]
 
-Runs the test files that have one of the fragments in their path. Without any, runs the first tier, as \`npm test\` does. On Windows,
-which lacks that tier's shell and signals, the portable files take its place.
+Runs the test files that have one of the fragments in their path. Without any, runs the quick tests: all files but *.slow.test.ts. On
+Windows, which lacks a shell and signals, those are only the portable ones.
 
-  --second-tier   the files that the first tier leaves out
+  --slow          the files named *.slow.test.ts
   --node-24       the files that CI also runs on Node.js 24
-  --short         leave out the longest files, and those for Node.js 24 unless this is that version
   --portable      the files that CI runs on macOS and Windows
   --verbose       print each test, and what it notes
   --costs         print the ten costliest files
@@ -29,9 +28,8 @@ TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long
 
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
-  'second-tier': FLAG,
+  slow: FLAG,
   'node-24': FLAG,
-  short: FLAG,
   portable: FLAG,
   verbose: FLAG,
   costs: FLAG,
@@ -41,6 +39,7 @@ const OPTIONS = {
 const PROCESSES = availableParallelism() + 2;
 const LIMITS: Limits = { fileMs: 900_000, exitMs: 120_000 };
 const COSTLIEST = 10;
+const PROGRESS_MS = { quick: 10_000, other: 60_000 };
 
 function refuse(reason: string): never {
   console.error(reason);
@@ -58,12 +57,12 @@ function readArguments(): ReturnType<typeof parseArgs<{ options: typeof OPTIONS;
 
 function commandFor(files: readonly string[]): string {
   const nodeFolder = path.relative(ROOT, path.dirname(process.execPath));
-  const names = [...(IS_CI ? ['CI'] : []), 'NIGHTLY', 'FEWER_ROUNDS', 'KUBERNETES', 'ETCD_RAFT'];
+  const names = [...(IS_CI ? ['CI'] : []), 'NIGHTLY', 'FEWER_ROUNDS', 'ETCD_RAFT'];
   return [
     ...(nodeFolder.startsWith('.tools') ? [`PATH="$PWD/${nodeFolder}:$PATH"`] : []),
     ...names.filter((name) => process.env[name]).map((name) => `${name}=${process.env[name]}`),
     ...(SEED === USUAL_SEED ? [] : [`TEST_SEED=${SEED}`]),
-    `node tools/dist/run-tests.js ${files.join(' ')}`,
+    `npm test -- ${files.join(' ')}`,
   ].join(' ');
 }
 
@@ -82,13 +81,12 @@ const all = testFiles();
 // A renamed file must not silently drop out of a list, or of a command in the Makefile.
 const unmatched = [...positionals.filter((one) => !all.some((file) => matches(file, [one]))), ...staleFragments(all)];
 if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one} in its path`).join('\n'));
-const isDefault = positionals.length === 0 && !values.portable && !values['node-24'] && !values['second-tier'];
-const isPortable = values.portable || (isDefault && IS_WINDOWS);
-const fragments = [...positionals, ...(isPortable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
-const leftOut = process.versions.node.startsWith('24.') ? LONGEST : [...LONGEST, ...NODE_24];
-const files = all
-  .filter((file) => matches(file, fragments) || (isFirstTier(file) ? isDefault && !isPortable : values['second-tier']))
-  .filter((file) => !(values.short && matches(file, leftOut)));
+const isDefault = positionals.length === 0 && !values.portable && !values['node-24'] && !values.slow;
+const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
+const files = isDefault
+  ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
+  : all.filter((file) => matches(file, fragments) || (values.slow && !isQuick(file)));
+console.log(`running ${files.length} of ${all.length} test files`);
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();
 const scratch = mkdtempSync(path.join(tmpdir(), 'quorate-tests-'));
@@ -105,17 +103,19 @@ for (const signal of ['SIGINT', 'SIGTERM'] as const) {
   });
 }
 
-const { firstTier, secondTier } = await prepareEnvironments(scratch);
+const { quick, slow } = await prepareEnvironments(scratch);
 const waiting = plan(files, readCosts());
 async function work(): Promise<void> {
   for (let group = waiting.shift(); group !== undefined; group = waiting.shift()) {
-    const env = group.every(isFirstTier) ? firstTier : secondTier;
+    const env = group.every(isQuick) ? quick : slow;
     const paths = new Map(group.map((file) => [file, compiledOf(file)]));
     await runInProcess(paths, { env, limits: LIMITS, signal: stop.signal }, report);
     report.finish(group);
   }
 }
+const progress = setInterval(() => report.printProgress(), isDefault ? PROGRESS_MS.quick : PROGRESS_MS.other);
 await Promise.all(Array.from({ length: PROCESSES }, work));
+clearInterval(progress);
 
 if (values['write-costs']) writeCosts(all, report.costs);
 if (values.costs) console.log(`\nThe costliest files:\n${costliest(report.costs, COSTLIEST)}`);
@@ -124,9 +124,10 @@ report.printFailures();
 const [idleMs, allMs] = processorTimes();
 const idle = Math.round((100 * (idleMs - idleBeforeMs)) / Math.max(1, allMs - allBeforeMs));
 const seconds = Math.round(performance.now() / 1000);
-const more = isDefault ? ` \`make test-all\` runs ${all.length - files.length} more on Linux.` : '';
-console.log(
-  `\n${files.length} files on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.${more}`,
-);
+console.log(`\n${files.length} files on Node.js ${process.versions.node} in ${seconds} s, with CPUs ${idle} % idle.`);
 console.log(String(report.count));
+if (isDefault)
+  console.log(
+    `\`make test-rest\` runs the other ${all.length - files.length} files on Linux, and \`npm run check\` the linters.`,
+  );
 process.exitCode = report.count.failed === 0 && report.count.passed > 0 ? 0 : 1;

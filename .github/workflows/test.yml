@@ -25,7 +25,8 @@ jobs:
       matrix:
         node: [20, 22, 24, 26]
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    # The nightly run has three times the rounds.
+    timeout-minutes: ${{ github.event_name == 'schedule' && 180 || 90 }}
     steps:
       - uses: actions/checkout@v6
         with:
@@ -76,7 +77,7 @@ jobs:
           node-version: ${{ matrix.node }}
       - run: npm test -- --portable
         shell: bash
-      # On Windows, `npm test` runs only the portable tests.
+      # On Windows, `npm test` runs only portable tests.
       - run: npm test
         if: runner.os == 'macOS'
       - run: npm run package

@@ -6,8 +6,8 @@ import { writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { ROOT, read } from '../files.js';
 import type { Cost } from './events.js';
-import { matches, packageOf } from './files.js';
-import { ALONE, IN_TURN, isFirstTier } from './selections.js';
+import { isQuick, matches, packageOf } from './files.js';
+import { ALONE, IN_TURN } from './selections.js';
 
 const TABLE = 'tools/tests/costs.txt';
 const HEADING = 'CPU s  real s  file';
@@ -52,7 +52,7 @@ export function plan(files: readonly string[], costs: Costs): string[][] {
   for (const file of files) {
     const { seconds } = costs.get(file) ?? UNMEASURED;
     const turn = IN_TURN.find((fragment) => matches(file, [fragment]));
-    const own = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isFirstTier(file)}`;
+    const own = seconds >= GROUP_SECONDS / 2 || matches(file, ALONE) ? file : `${packageOf(file)} ${isQuick(file)}`;
     const key = turn ?? own;
     let group = open.get(key);
     if (group === undefined || (turn === undefined && group.seconds + seconds > GROUP_SECONDS)) {

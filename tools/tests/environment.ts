@@ -10,12 +10,12 @@ export const USUAL_SEED = '1000000';
 export const SEED = process.env['TEST_SEED'] || (IS_NIGHTLY ? String(Date.now() % 1_000_000_000) : USUAL_SEED);
 /** The variables from which the worker, the simulator's tests and the fuzzers take their seeds. */
 const SEED_VARIABLES = ['TEST_SEED', 'QUORATE_FRESH_SEED', 'QUORATE_CALLS_SEED', 'FUZZ_SEED'];
-/** The only programs besides Node.js that the first tier may start. Linux and macOS come with them. */
+/** The only programs besides Node.js that a quick test may start. Linux and macOS come with them. */
 const BASIC_PROGRAMS = ['sh', 'bash', 'cat', 'mkfifo'];
 
 export interface Environments {
-  readonly firstTier: NodeJS.ProcessEnv;
-  readonly secondTier: NodeJS.ProcessEnv;
+  readonly quick: NodeJS.ProcessEnv;
+  readonly slow: NodeJS.ProcessEnv;
 }
 
 /** Returns a PATH with only the basic programs, so that a test which needs more fails on its author's machine too. */
@@ -39,7 +39,7 @@ export async function prepareEnvironments(scratch: string): Promise<Environments
   // The nightly run tests the programs as they are shipped. So does Windows, because the bundler cannot be loaded under Wine.
   const isPrecompiled = !IS_NIGHTLY && !IS_WINDOWS;
   if (isPrecompiled) await (await import('../precompile.js')).precompile(scratch);
-  const secondTier = {
+  const slow = {
     ...Object.fromEntries(SEED_VARIABLES.map((name) => [name, SEED])),
     ...(!IS_NIGHTLY && { FEWER_ROUNDS: 'true' }),
     ...(isPrecompiled && { PRECOMPILED_PROGRAMS: scratch }),
@@ -47,5 +47,5 @@ export async function prepareEnvironments(scratch: string): Promise<Environments
     ...inherited,
     TEST_SEED: SEED,
   };
-  return { firstTier: { ...secondTier, PATH: basicPath(scratch), FIRST_TIER: 'true' }, secondTier };
+  return { quick: { ...slow, PATH: basicPath(scratch), QUICK_TEST: 'true' }, slow };
 }

@@ -8,6 +8,11 @@ export function testFiles(): string[] {
   return folders.flatMap((folder) => filesOf(`${folder}/test`, '.test.ts')).toSorted();
 }
 
+/** Whether `npm test` runs the file. CONTRIBUTING.md says which tests are slow. */
+export function isQuick(file: string): boolean {
+  return !file.endsWith('.slow.test.ts');
+}
+
 /** Returns the absolute path of the compiled file. */
 export function compiledOf(file: string): string {
   return path.join(ROOT, file.replace('/test/', '/dist/test/').replace(/\.ts$/, '.js'));

@@ -25,6 +25,7 @@ export class Report implements Listener {
   readonly count = new Count();
   readonly costs = new Map<string, Cost>();
   readonly #options: ReportOptions;
+  readonly #fileCount: number;
   readonly #unfinished: Set<string>;
   readonly #packages: ReadonlyMap<string, Count>;
   readonly #failures: string[] = [];
@@ -33,6 +34,7 @@ export class Report implements Listener {
 
   constructor(files: readonly string[], options: ReportOptions) {
     this.#options = options;
+    this.#fileCount = files.length;
     this.#unfinished = new Set(files);
     this.#packages = new Map(files.map((file) => [packageOf(file), new Count()]));
   }
@@ -67,6 +69,12 @@ export class Report implements Listener {
     const cpuSeconds = Math.round(costs.reduce((sum, [, cost]) => sum + cost.cpuSeconds, 0));
     this.#options.print(
       `${name.padEnd(13)}${String(cpuSeconds).padStart(4)} s of CPU  ${String(this.#packages.get(name))}`,
+    );
+  }
+
+  printProgress(): void {
+    this.#options.print(
+      `... ${this.costs.size} of ${this.#fileCount} files so far, with ${this.count.passed} passed tests`,
     );
   }
 

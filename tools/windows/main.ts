@@ -95,7 +95,9 @@ const env = {
 const log = path.join(scratch, 'output');
 const output = openSync(log, 'a');
 const script = 'ip link set lo up && wine winecfg -v win10 && wineserver --wait && wine "$@"; exit';
-const command = ['sh', '-c', script, 'sh', node, 'tools/dist/run-tests.js', ...process.argv.slice(2)];
+const given = process.argv.slice(2);
+const selection = given.every((one) => one.startsWith('--')) ? ['--portable', ...given] : given;
+const command = ['sh', '-c', script, 'sh', node, 'tools/dist/run-tests.js', ...selection];
 console.log(`Wine ${wine} runs ${node}`);
 const tests = spawn('unshare', [...NAMESPACES, ...command], { cwd: ROOT, env, stdio: ['ignore', output, output] });
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => tests.kill('SIGKILL'));

@@ -1,5 +1,5 @@
-/** Runs the contract against the stores that need no server. */
+/** Runs the contract against the store for tests. */
 import { testContract } from './contract.js';
 import { STORES } from './stores.js';
 
-for (const kind of STORES) if (!kind.hasServer) testContract(kind);
+for (const kind of STORES) if (kind.isVirtual) testContract(kind);

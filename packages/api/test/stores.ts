@@ -34,6 +34,8 @@ export interface StoreKind {
   readonly mode: Mode;
   /** Whether requests pass a server, which has limits of its own. */
   readonly hasServer: boolean;
+  /** Whether the store runs on a virtual clock. */
+  readonly isVirtual: boolean;
   readonly skip: string | false;
   open(): Promise<Opened>;
 }
@@ -211,12 +213,13 @@ export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
   ].map((kind) => ({
     ...kind,
     mode,
-    // The first tier of tests must not even ask for etcd.
+    // A quick test must not even ask for etcd.
     get skip() {
       if (kind.name.includes('shared')) return WITHOUT_SOCKET_FILES;
       return kind.name.includes('etcd') && skipWithoutEtcd();
     },
     hasServer: kind.name.includes('client'),
+    isVirtual: kind.name.includes('for tests'),
     name: mode === 'plain' ? kind.name : `${kind.name} ${mode}`,
   })),
 );

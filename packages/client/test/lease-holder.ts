@@ -1,4 +1,4 @@
-/** A process that is suspended while it holds a lease, and tries to write after it resumes. Used by lease-terms.test.ts. */
+/** A process that is suspended while it holds a lease, and tries to write after it resumes. Used by lease-terms.slow.test.ts. */
 
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { Client } from '../src/index.js';

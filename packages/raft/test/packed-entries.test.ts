@@ -1,4 +1,4 @@
-/** Tests the PackedEntries cases that log.test.ts does not cover. */
+/** Tests the PackedEntries cases that log.slow.test.ts does not cover. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { PackedEntries } from '../src/log/packed-entries.js';

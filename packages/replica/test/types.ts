@@ -1,7 +1,7 @@
 /**
  * Type tests: calls that must compile, and calls that must not. This file never runs, but is compiled twice:
  * - by the build, with the repository's settings;
- * - by types.test.ts, without exactOptionalPropertyTypes, because most programs do not enable that option.
+ * - by types.slow.test.ts, without exactOptionalPropertyTypes, because most programs do not enable that option.
  */
 import type { Kv, Member, RangeOptions } from '../src/index.js';
 

@@ -3,13 +3,13 @@ import { inReplica, inStore, type Mutant } from './mutant.js';
 
 const found = {
   kind: 'safety',
-  test: 'packages/simulator/dist/test/auth-run.test.js',
+  test: 'packages/simulator/dist/test/auth-run.slow.test.js',
   outOfReach: 'the clients of these runs are no users; runs with users are in that test',
 } as const;
 
 const foundInStore = {
   kind: 'safety',
-  test: 'packages/store/dist/test/auth/auth.property.test.js',
+  test: 'packages/store/dist/test/auth/auth.property.slow.test.js',
   outOfReach: 'the clients of these runs are no users',
 } as const;
 

@@ -48,7 +48,7 @@ export const elections: readonly Mutant[] = [
         'return lastTerm > this.lastTerm || lastIndex >= this.lastIndex;',
       ),
     ],
-    test: raftTest('log'),
+    test: raftTest('log.slow'),
   },
   {
     bug: 'B33',

@@ -99,6 +99,6 @@ export const membership: readonly Mutant[] = [
     planted: 'handshake: a member that only reads hellos of version 1 is not dialled again with one',
     kind: 'liveness',
     edits: [inReplica('wire/versions', 'return isFirst &&', 'return false &&')],
-    test: replicaTest('adapters/tcp/versions'),
+    test: replicaTest('adapters/tcp/versions.slow'),
   },
 ];

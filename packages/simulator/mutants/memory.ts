@@ -4,7 +4,7 @@ import { inReplica, inStore, type Mutant } from './mutant.js';
 const found = {
   bug: 'own',
   kind: 'liveness',
-  test: 'packages/simulator/dist/test/memory-run.test.js',
+  test: 'packages/simulator/dist/test/memory-run.slow.test.js',
   outOfReach: 'these runs have no quota; runs with a quota are in that test',
 } as const;
 

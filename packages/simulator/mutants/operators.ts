@@ -4,7 +4,7 @@ import { cliTest, inReplica, type Mutant, replicaTest } from './mutant.js';
 const foundInDeployments = {
   bug: 'own',
   kind: 'safety',
-  test: 'packages/simulator/dist/test/identity-run.test.js',
+  test: 'packages/simulator/dist/test/identity-run.slow.test.js',
   outOfReach: 'these runs have one cluster; runs in which several can arise are in that test',
 } as const;
 

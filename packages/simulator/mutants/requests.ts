@@ -112,7 +112,7 @@ export const requests: readonly Mutant[] = [
         'new Requests(1)',
       ),
     ],
-    test: replicaTest('core/requests/follower-writes'),
+    test: replicaTest('core/requests/follower-writes.slow'),
   },
   {
     bug: 'B75',
@@ -144,7 +144,7 @@ export const requests: readonly Mutant[] = [
         '...this.#content.state, revision: this.#content.seen ?? 1 });',
       ),
     ],
-    test: storeTest('store.property'),
+    test: storeTest('store.property.slow'),
   },
   {
     bug: 'B76',
@@ -158,7 +158,7 @@ export const requests: readonly Mutant[] = [
         'versions.modRevision(head) <= compactRevision',
       ),
     ],
-    test: storeTest('store.property'),
+    test: storeTest('store.property.slow'),
   },
   {
     bug: 'B77',
@@ -173,7 +173,7 @@ export const requests: readonly Mutant[] = [
         'return undefined;',
       ),
     ],
-    test: storeTest('store.property'),
+    test: storeTest('store.property.slow'),
   },
   {
     bug: 'B81',
@@ -187,7 +187,7 @@ export const requests: readonly Mutant[] = [
         'return checkRevision(operation.revision, this.#revision + 1, this.#compactRevision);',
       ),
     ],
-    test: storeTest('store.property'),
+    test: storeTest('store.property.slow'),
   },
   {
     bug: 'own',
@@ -195,7 +195,7 @@ export const requests: readonly Mutant[] = [
     planted: "requests: a deposed leader's proposal waits until other writes fill its log index",
     kind: 'liveness',
     edits: [inReplica('core/requests/requests', 'this.#appliedTerm = term;', '')],
-    test: 'packages/simulator/dist/test/liveness-run.test.js',
+    test: 'packages/simulator/dist/test/liveness-run.slow.test.js',
     outOfReach: 'new requests fill the log in these runs; runs that send nothing new are in that test',
   },
   {
@@ -206,7 +206,7 @@ export const requests: readonly Mutant[] = [
     edits: [
       inApi('recipes/transact/read-set', 'modRevision: this.#revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER'),
     ],
-    test: 'packages/simulator/dist/test/transactions.test.js',
+    test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
   {
@@ -215,7 +215,7 @@ export const requests: readonly Mutant[] = [
     planted: 'transact(): a key that is deleted from a range that was read is no conflict',
     kind: 'safety',
     edits: [inApi('recipes/transact/read-set', 'this.#guardKey(key, modRevision);', ';')],
-    test: 'packages/simulator/dist/test/transactions.test.js',
+    test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
   {
@@ -224,7 +224,7 @@ export const requests: readonly Mutant[] = [
     planted: 'transact(): concurrent first reads each take the newest revision',
     kind: 'safety',
     edits: [inApi('recipes/transact/read-set', 'while (this.#firstRead !== undefined)', 'while (false)')],
-    test: 'packages/simulator/dist/test/transactions.test.js',
+    test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },
 ];

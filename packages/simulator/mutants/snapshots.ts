@@ -56,7 +56,7 @@ export const snapshots: readonly Mutant[] = [
         'if (index >= 0) {',
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
     outOfReach:
       'a snapshot file is made from what the member has applied, or offered by its leader, and names cluster and member: only an operator who copies files could bring one of another history',
   },
@@ -112,7 +112,7 @@ export const snapshots: readonly Mutant[] = [
         'this.#arrived = undefined;',
       ),
     ],
-    test: replicaTest('core/snapshots/snapshot-due'),
+    test: replicaTest('core/snapshots/snapshot-due.slow'),
   },
   {
     bug: 'B41',
@@ -133,7 +133,7 @@ export const snapshots: readonly Mutant[] = [
     planted: 'log: a log that begins after the end of the snapshot is accepted',
     kind: 'safety',
     edits: [inReplica('wal/replay', 'if (position.index <= this.#snapshot.index)', 'if (position.index >= 0)')],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'B51',

@@ -36,7 +36,7 @@ export const stateMachine: readonly Mutant[] = [
         'return this.#owner.frontier();',
       ),
     ],
-    test: storeTest('watch/hub.property'),
+    test: storeTest('watch/hub.property.slow'),
   },
   {
     bug: 'B73',
@@ -53,7 +53,7 @@ export const stateMachine: readonly Mutant[] = [
                 watcher.next = set.position;`,
       ),
     ],
-    test: storeTest('watch/hub.property'),
+    test: storeTest('watch/hub.property.slow'),
   },
   {
     bug: 'B74',
@@ -67,7 +67,7 @@ export const stateMachine: readonly Mutant[] = [
         'if (this.#paused.delete(watcher)) {\n            watcher.next = this.#frontier + 1;\n            this.#enter(watcher);',
       ),
     ],
-    test: storeTest('watch/hub.property'),
+    test: storeTest('watch/hub.property.slow'),
   },
   {
     bug: 'B79',
@@ -81,7 +81,7 @@ export const stateMachine: readonly Mutant[] = [
         'if (!wantsMore) watcher.next = events[0].keyValue.modRevision;\n        if (!wantsMore)\n',
       ),
     ],
-    test: storeTest('watch/hub.property'),
+    test: storeTest('watch/hub.property.slow'),
   },
   {
     bug: 'B80',
@@ -95,7 +95,7 @@ export const stateMachine: readonly Mutant[] = [
         ': Math.min(startRevision, Math.max(store.revision, this.#frontier) + 1);\n',
       ),
     ],
-    test: storeTest('watch/hub.property'),
+    test: storeTest('watch/hub.property.slow'),
   },
   {
     bug: 'B82',

@@ -11,7 +11,7 @@ export const storage: readonly Mutant[] = [
     planted: 'directory lock: a process takes a directory that another one has open',
     kind: 'safety',
     edits: [inReplica('adapters/disk/directory-lock', "if (state === 'alive')", "if (state === 'nobody')")],
-    test: replicaTest('adapters/disk/directory-lock'),
+    test: replicaTest('adapters/disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },
   {
@@ -20,7 +20,7 @@ export const storage: readonly Mutant[] = [
     planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
     edits: [inReplica('adapters/disk/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
-    test: replicaTest('adapters/disk/directory-lock'),
+    test: replicaTest('adapters/disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },
   {
@@ -132,7 +132,7 @@ export const storage: readonly Mutant[] = [
         'if (path === undefined) {',
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'B37',
@@ -159,7 +159,7 @@ export const storage: readonly Mutant[] = [
         "if (reading.kind === 'damaged')\n                return;\n            if (reading.kind === 'none')",
       ),
     ],
-    test: replicaTest('wal/damage'),
+    test: replicaTest('wal/damage.slow'),
   },
   {
     bug: 'B54',
@@ -193,7 +193,7 @@ export const storage: readonly Mutant[] = [
             }`,
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'own',
@@ -201,7 +201,7 @@ export const storage: readonly Mutant[] = [
     planted: 'log: a prepared segment is used though its name may get lost',
     kind: 'safety',
     edits: [inReplica('wal/preparer', '(next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),', '')],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'own',
@@ -209,7 +209,7 @@ export const storage: readonly Mutant[] = [
     planted: 'log: the segments before the last one are removed when that has only its header, and no hard state',
     kind: 'safety',
     edits: [inReplica('wal/log', 'this.#syncedBytes > SEGMENT_HEADER_BYTES;', 'this.#syncedBytes > 0;')],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'own',
@@ -223,7 +223,7 @@ export const storage: readonly Mutant[] = [
         'if (sequence < 0)',
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'own',
@@ -238,7 +238,7 @@ export const storage: readonly Mutant[] = [
         'if (offset === 0 && sequence > 1 && !isReset)',
       ),
     ],
-    test: replicaTest('wal/segment-beginning'),
+    test: replicaTest('wal/segment-beginning.slow'),
   },
   {
     bug: 'own',
@@ -252,7 +252,7 @@ export const storage: readonly Mutant[] = [
         'const bytes = new Uint8Array(this.#offset - this.#syncedBytes);',
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
   {
     bug: 'own',
@@ -266,6 +266,6 @@ export const storage: readonly Mutant[] = [
         'this.#succeed(gathered);\n        return;',
       ),
     ],
-    test: replicaTest('wal/wal'),
+    test: replicaTest('wal/wal.slow'),
   },
 ];

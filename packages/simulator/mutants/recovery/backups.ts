@@ -4,7 +4,7 @@ import { inArchive, inReplica, type Mutant, replicaTest } from '../mutant.js';
 const found = {
   bug: 'own',
   kind: 'safety',
-  test: 'packages/simulator/dist/test/operator-run.test.js',
+  test: 'packages/simulator/dist/test/operator-run.slow.test.js',
   outOfReach: 'these runs have no bucket; runs with an operator of backups are in that test',
 } as const;
 
@@ -32,7 +32,7 @@ export const backups: readonly Mutant[] = [
     kind: 'liveness',
     name: 'locked-bucket-stops-uploads',
     planted: 'upload: a refused repetition fails although the bucket has the same bytes',
-    test: replicaTest('member/upload/refusing-buckets'),
+    test: replicaTest('member/upload/refusing-buckets.slow'),
     outOfReach: 'these runs have no bucket',
     edits: [inArchive('format/archive', 'Buffer.compare(stored, bytes) !== 0', 'true')],
   },
@@ -41,7 +41,7 @@ export const backups: readonly Mutant[] = [
     kind: 'liveness',
     name: 'retention-waits-for-space',
     planted: 'retention: a new leader deletes nothing until a full bucket has taken its note',
-    test: replicaTest('member/upload/refusing-buckets'),
+    test: replicaTest('member/upload/refusing-buckets.slow'),
     outOfReach: 'a simulated bucket gets room again by itself',
     edits: [inReplica('member/upload/uploader', 'state.retention.poll();', '')],
   },

@@ -4,7 +4,7 @@ import { inReplica, type Mutant, replicaTest } from '../mutant.js';
 const found = {
   bug: 'own',
   kind: 'safety',
-  test: 'packages/simulator/dist/test/repair-run.test.js',
+  test: 'packages/simulator/dist/test/repair-run.slow.test.js',
   outOfReach: 'no state is damaged in these runs; runs with a damaged member are in that test',
 } as const;
 
@@ -26,7 +26,7 @@ export const checks: readonly Mutant[] = [
     name: 'snapshots-leave-unchecked',
     planted: 'checks: the leader sends its snapshot without being compared first',
     edits: [inReplica('core/checks/copy-gate', 'return !isHeld;', 'return true;')],
-    test: replicaTest('core/checks/copies'),
+    test: replicaTest('core/checks/copies.slow'),
     outOfReach: 'no state is damaged in these runs',
   },
 ];

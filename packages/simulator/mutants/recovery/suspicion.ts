@@ -2,8 +2,8 @@
 import { type Edit, inRaft, inReplica, type Mutant, raftTest, replicaTest } from '../mutant.js';
 
 const IN_CORE = raftTest('suspicion');
-const IN_MEMBER = replicaTest('core/timing/leader-gone');
-const IN_NETWORK = replicaTest('adapters/tcp/gone');
+const IN_MEMBER = replicaTest('core/timing/leader-gone.slow');
+const IN_NETWORK = replicaTest('adapters/tcp/gone.slow');
 
 /** A mutant whose only harm is an election that comes later, needlessly or to another member. */
 function untimely(name: string, planted: string, test: string, edit: Edit): Mutant {

@@ -1,5 +1,5 @@
 /**
- * Tests two features of a put: values that the store computes, and keys with a TTL. store.property.test.ts tests the two features in
+ * Tests two features of a put: values that the store computes, and keys with a TTL. store.property.slow.test.ts tests the two features in
  * combination.
  */
 import assert from 'node:assert/strict';

@@ -22,6 +22,7 @@ const INSTALLERS: Readonly<Record<string, string>> = {
   h2load: 'apt-get',
   hadolint: 'python3',
   helm: 'micromamba',
+  'kube-apiserver': 'micromamba',
   nghttp: 'apt-get',
   shellcheck: 'micromamba',
   weed: 'micromamba',
@@ -29,10 +30,10 @@ const INSTALLERS: Readonly<Record<string, string>> = {
 
 process.env['PATH'] = [path.join(TOOLS, 'bin'), process.env['PATH'] ?? ''].join(path.delimiter);
 
-/** Throws in the first tier, whose tests must need no tool. A skip there would hide the test from CI, which runs each file once. */
+/** Throws in a quick test, which must need no tool. A skip there would hide the test from CI, which runs each file once. */
 export function assertToolsAllowed(name: string): void {
-  if (process.env['FIRST_TIER'] !== 'true') return;
-  throw new Error(`this file needs ${name}, so it belongs in SECOND_TIER in tools/tests/selections.ts`);
+  if (process.env['QUICK_TEST'] !== 'true') return;
+  throw new Error(`this file needs ${name}, so its name must end in .slow.test.ts`);
 }
 
 export function findTool(name: string): string | undefined {

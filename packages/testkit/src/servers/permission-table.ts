@@ -1,6 +1,6 @@
 /**
- * Lists every method of etcd's API and who may call it. guards/permissions.test.ts checks the table over each protocol, and foreign/users.test.ts
- * checks it against a real etcd.
+ * Lists every method of etcd's API and who may call it. guards/permissions.slow.test.ts checks the table over each protocol, and
+ * foreign/users.slow.test.ts checks it against a real etcd.
  */
 import { type AnyMethod, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 

@@ -1,4 +1,4 @@
-// Carries out the calls of clients.test.ts with etcd's own client: a line of words in, a line with the answer out.
+// Carries out the calls of clients.slow.test.ts with etcd's own client: a line of words in, a line with the answer out.
 package main
 
 import (

@@ -16,7 +16,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 
-/** Carries out the calls of clients.test.ts with jetcd: a line of words in, a line with the answer out. */
+/** Carries out the calls of clients.slow.test.ts with jetcd: a line of words in, a line with the answer out. */
 public class Program {
   private static final int TTL_SECONDS = 60;
 

@@ -1,4 +1,4 @@
-"""Carries out the calls of clients.test.ts with the package etcd3: a line of words in, a line with the answer out."""
+"""Carries out the calls of clients.slow.test.ts with the package etcd3: a line of words in, a line with the answer out."""
 import sys
 
 import etcd3

@@ -1,4 +1,4 @@
-/** Runs the endless programs in `examples/`, and kills processes meanwhile. guide.test.ts runs the other examples. */
+/** Runs the endless programs in `examples/`, and kills processes meanwhile. guide.slow.test.ts runs the other examples. */
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';

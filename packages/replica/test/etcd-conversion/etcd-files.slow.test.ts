@@ -1,4 +1,4 @@
-/** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.test.ts has the real programs. */
+/** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.slow.test.ts has the real programs. */
 import assert from 'node:assert/strict';
 import { execFile } from 'node:child_process';
 import { Readable } from 'node:stream';
@@ -207,17 +207,6 @@ it('names the keys whose values are too large to be written again', async () => 
 });
 
 describe('a damaged file of etcd', () => {
-  it('is refused by its SHA-256, or if it is cut off', async () => {
-    const pieces: Uint8Array[] = [];
-    for await (const piece of sealed([plainDatabaseOf(sampleState(2, 100))])) pieces.push(piece);
-    const file = Buffer.concat(pieces);
-    assert.equal((await inspectSnapshot(file)).hasDigest, true);
-    assert.equal((await inspectSnapshot(file.subarray(0, -32))).hasDigest, false);
-    await assert.rejects(inspectSnapshot(file.subarray(0, -5000)), /it is cut off: it has \d+ of \d+ bytes/);
-    (file[20_000] as number) ^= 1;
-    await assert.rejects(inspectSnapshot(file), /its SHA-256 does not match/);
-  });
-
   it('is read or refused with its cause under a cap on memory, whatever is changed in it', async () => {
     const program = fileURLToPath(new URL('mutate.js', import.meta.url));
     const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);

@@ -1,7 +1,7 @@
 /**
  * Tests users and password logins with etcdctl and the npm package etcd3.
  *
- * To compare the responses with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.test.js`. The
+ * To compare the responses with etcd's, run `ETCD=<path of etcd 3.7> node --test packages/server/dist/test/foreign/users.slow.test.js`. The
  * comparison covers every combination of caller and request in servers/permission-table.ts. Older etcd versions lack some permission checks, so CI
  * builds 3.7.
  */

@@ -1,4 +1,4 @@
-/** Tests what the Helm chart renders. chart-pods.test.ts and chart-scaling.test.ts run the result. */
+/** Tests what the Helm chart renders. chart-pods.slow.test.ts and chart-scaling.slow.test.ts run the result. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';

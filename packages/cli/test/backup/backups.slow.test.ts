@@ -1,4 +1,4 @@
-/** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.test.ts has real members. */
+/** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has real members. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';

@@ -1,6 +1,6 @@
 /**
  * An operator's year: the manual's own commands, one page after the other, on the same data. Each page must work on the cluster that the
- * pages before it have left. member-differs.test.ts has the one emergency that needs a faulty member.
+ * pages before it have left. member-differs.slow.test.ts has the one emergency that needs a faulty member.
  */
 import assert from 'node:assert/strict';
 import path from 'node:path';

@@ -28,7 +28,7 @@ const PAGES = ['README.md', 'docs/start.md', 'docs/concepts.md', ...filesIn('doc
 /** A block of JavaScript on a page, with the link to its file if there is one. */
 const BLOCK = /(\[(examples\/[\w/-]+\.m[jt]s)\]\(\S+\):\n\n)?```(?:js|ts)\n[^]*?```/g;
 const EXAMPLES = filesIn('examples').filter((file) => /\.m[jt]s$/.test(file));
-/** Programs that run until they are stopped. example.test.ts runs them, and kills processes meanwhile. */
+/** Programs that run until they are stopped. example.slow.test.ts runs them, and kills processes meanwhile. */
 const ENDLESS = ['examples/failover.mjs', 'examples/together.mjs'];
 
 /** The line that the guide tells its readers to replace in order to use a cluster. */

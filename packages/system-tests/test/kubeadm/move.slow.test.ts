@@ -7,6 +7,7 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { promisify } from 'node:util';
 import { waitUntil } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
 import { ControlPlaneNode, KUBERNETES, SLOW_STEP_MS } from './control-plane.js';
 
 const PAGE = readFileSync(new URL('../../../../../docs/operating/moving-from-etcd.md', import.meta.url), 'utf8');
@@ -187,7 +188,7 @@ async function thereAndBack(t: TestContext, size: number): Promise<void> {
 }
 
 describe('the move of a kubeadm cluster', {
-  skip: process.env['KUBERNETES'] !== '1' && 'run `make test-kubernetes`',
+  skip: skipWithout('kube-apiserver') || skipWithout('go'),
 }, () => {
   it('keeps every object with one control-plane node', (t) => thereAndBack(t, 1));
   it('keeps every object with three control-plane nodes', (t) => thereAndBack(t, 3));

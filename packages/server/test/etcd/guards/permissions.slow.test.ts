@@ -19,7 +19,7 @@ test('GHSA-q8m4-xhhv-38mg: every method has a row in the permission table, and n
   assert.throws(() => rightOf('/etcdserverpb.KV/Steal'), /no row in the permission table/u);
   const tested = new Set(ROWS.map(({ method }) => method.path));
   const untested = etcd.services.filter(({ method }) => !tested.has(method.path));
-  // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's fleet.stores.test.ts has its callers.
+  // Logging in requires no permission. The table also runs against etcd, which lacks Dispatch: api's fleet.stores.slow.test.ts has its callers.
   assert.deepEqual(
     untested.map(({ method }) => method.path.replace(/^.*\//, '')),
     ['Authenticate', 'Dispatch'],
