@@ -9,6 +9,7 @@ export { printable } from './common/printable.js';
 export {
   alarmProblems,
   bestSurvivor,
+  fileProblems,
   givingWayProblems,
   lagOf,
   MEMBER_DIFFERS_PAGE,

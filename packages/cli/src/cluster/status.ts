@@ -7,6 +7,7 @@ import {
   backupSummary,
   bestSurvivor,
   checkProblems,
+  fileProblems,
   givingWayProblems,
   isFirstStart,
   lagOf,
@@ -160,6 +161,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   const nameOf = (id: number): string => rows.find((one) => one.id === id)?.name ?? memberIdText(id);
   const remarks = [
     ...alarmProblems(views, nameOf),
+    ...fileProblems(views),
     ...backupProblems(views).filter((problem) => !isFirstStart(problem)),
   ].map(remarkOf);
   const check = latestCheck(rows);

@@ -107,7 +107,7 @@ export class Host {
   #restoreSocket(): void {
     if (this.#file.exists) return;
     this.#server.close();
-    // The next check tries again. If the whole directory is gone, the member stops.
+    // The next check tries again. If the whole directory is gone, the member makes it again.
     this.#listen().catch(() => {});
   }
 

@@ -3,9 +3,14 @@
 import type { Trace, TraceEvents, Tracer } from '../seams/index.js';
 import { faultsTo } from './door.js';
 
-/** An application without a trace must still learn that its data may be wrong. */
+/** An application without a trace must still learn that its data may be wrong, or at risk. */
 const WARNING_TRACE: Tracer = {
   event: (name, data) => {
+    if (name === 'file-damaged') {
+      const { reason } = data as unknown as TraceEvents['file-damaged'];
+      const advice = 'The store writes its data again from memory. Keep cleanups and builds out of its data directory';
+      process.emitWarning(`${reason}. ${advice}`, { code: 'QUORATE_DIRECTORY' });
+    }
     if (name !== 'snapshot-contradicts') return;
     const { reason, kept } = data as unknown as TraceEvents['snapshot-contradicts'];
     const problem = `the leader's data contradicts this member's, which is now in ${kept}: ${reason}`;

@@ -19,10 +19,15 @@ import type {
 } from './interface/api.js';
 import { settler } from './interface/member-errors.js';
 import { storeError } from './key-value.js';
+import type { FileCheck } from './repair/file-check.js';
 import type { ContinuousBackup } from './upload/continuous-backup.js';
 import type { UserDoor } from './user-door.js';
 
-type Backup = Pick<ContinuousBackup, 'status'>;
+/** The parts beside the replica that add to a member's status. */
+interface Parts {
+  readonly backup?: Pick<ContinuousBackup, 'status'> | undefined;
+  readonly files?: Pick<FileCheck, 'damage'>;
+}
 type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
 /** Returns `member.cluster` for a client, whose permissions `door` checks. A member without Raft has no membership to protect. */
@@ -35,19 +40,19 @@ export function clusterThrough(cluster: Cluster, door: UserDoor): Cluster {
 export class MemberCluster implements Cluster {
   readonly #replica: Replica;
   readonly #self: Self;
-  readonly #backup: Backup | undefined;
+  readonly #parts: Parts;
   /** The door of the client that calls, or undefined for the member's owner. */
   readonly #client: UserDoor | undefined;
 
-  constructor(replica: Replica, self: Self, backup?: Backup, client?: UserDoor) {
-    this.#backup = backup;
+  constructor(replica: Replica, self: Self, parts: Parts = {}, client?: UserDoor) {
+    this.#parts = parts;
     this.#replica = replica;
     this.#self = self;
     this.#client = client;
   }
 
   through(client: UserDoor): MemberCluster {
-    return new MemberCluster(this.#replica, this.#self, this.#backup, client);
+    return new MemberCluster(this.#replica, this.#self, this.#parts, client);
   }
 
   status(): MemberStatus {
@@ -56,6 +61,7 @@ export class MemberCluster implements Cluster {
     const status = raft.status();
     const check = this.#replica.checks.status;
     const { forces } = state.directory;
+    const fileDamage = this.#parts.files?.damage;
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -82,13 +88,14 @@ export class MemberCluster implements Cluster {
       leases: state.store.leaseCount,
       logBytes: wal.bytesAfter(snapshots.index),
       snapshotIndex: snapshots.index,
+      ...(fileDamage !== undefined && { fileDamage }),
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
       ...(check && { check }),
       ...(forces.length > 0 && { forces: forces.map(({ timeMs, revision }) => ({ timeMs, revision })) }),
       reachedAt: this.#replica.reachedAt,
       matchIndex: Object.fromEntries(status.progress.map((progress) => [progress.member, progress.match])),
-      ...(this.#backup && { backup: this.#backup.status() }),
+      ...(this.#parts.backup && { backup: this.#parts.backup.status() }),
     };
   }
 

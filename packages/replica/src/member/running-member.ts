@@ -34,8 +34,10 @@ import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
-/** Milliseconds that shutdown waits for the disk before a repair, which cannot begin until the data directory is unlocked. */
+/** Milliseconds that shutdown waits for the disk to replace lost files, or before a repair, which needs the data directory unlocked. */
 const REPAIR_GRACE_MS = 60_000;
+/** Milliseconds that shutdown waits for the last probe of the files, which may have to claim a removed directory again. */
+const PROBE_GRACE_MS = 5_000;
 /**
  * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block
  * the main thread on a log write.
@@ -88,8 +90,8 @@ export class RunningMember implements BareMember {
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
-  /** Ends the wait of close() for in-flight requests. */
-  #drained: () => void = () => {};
+  /** Ends the present wait of close(): for in-flight requests, or for files. */
+  #endWait: () => void = () => {};
 
   private constructor(options: RunningOptions, folder: OpenDirectory, recovered: RecoveredState, times: MemberTimes) {
     this.#options = options;
@@ -139,9 +141,9 @@ export class RunningMember implements BareMember {
       roundTripMs: () => this.#roundTrips.latestMs(),
     });
     this.door = new ReplicaDoor(replica, options, this.#reports);
-    this.cluster = new MemberCluster(replica, options, this.#backup);
+    this.#fileCheck = new FileCheck(replica, folder, options);
+    this.cluster = new MemberCluster(replica, options, { backup: this.#backup, files: this.#fileCheck });
     this.#peerFinder = new PeerFinder(this.#driver, options);
-    this.#fileCheck = new FileCheck(replica, folder.disk, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
     if (options.awaitDisk === 'brief') this.#awaitDisk();
   }
@@ -162,6 +164,7 @@ export class RunningMember implements BareMember {
       throw member.#haltError ?? error;
     }
     if (member.#haltError === undefined) {
+      folder.outlastRemoval();
       member.#fileCheck.start();
       member.#hurryIfAlone();
       if (options.listen !== undefined) {
@@ -213,15 +216,32 @@ export class RunningMember implements BareMember {
   async #close(timeoutMs: number): Promise<void> {
     const begunMs = systemClock.nowMs();
     const drained = new Promise<void>((resolve) => {
-      this.#drained = resolve;
+      this.#endWait = resolve;
     });
     const leftMs = (): number => timeoutMs - (systemClock.nowMs() - begunMs);
     const backup = this.#backup;
     backup?.beginStop();
-    this.#driver.replica.drain(this.#drained);
+    this.#driver.replica.drain(this.#endWait);
     await within(timeoutMs, drained);
     if (backup !== undefined) await within(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
-    await this.#shutDown(undefined, leftMs());
+    await this.#shutDown(await this.#saveFiles(), leftMs());
+  }
+
+  /** Replaces lost files while the data is still in memory, even after the timeout of close(). Returns an error if that fails. */
+  async #saveFiles(): Promise<QuorateError | undefined> {
+    if (this.#haltError !== undefined || this.#folder.disk.watch.hang !== undefined) return undefined;
+    const files = this.#fileCheck;
+    const halted = new Promise<void>((resolve) => {
+      this.#endWait = resolve;
+    });
+    await within(PROBE_GRACE_MS, Promise.race([files.probe().catch(this.#options.faulted), halted]));
+    await within(REPAIR_GRACE_MS, Promise.race([files.whole().catch(this.#options.faulted), halted]));
+    const { damage } = files;
+    if (damage === undefined || damage.isReplaced) return undefined;
+    const reason = `this member stops before it could write its files again: ${damage.reason}`;
+    this.#options.trace.event('halted', { reason });
+    this.#haltError ??= new QuorateError('disk', 'unknown', reason);
+    return this.#haltError;
   }
 
   /** Shuts the member down after its replica has halted, for example because the disk failed. */
@@ -231,7 +251,7 @@ export class RunningMember implements BareMember {
     this.door.awaitsRepair = error.code === 'corrupt' && this.#options.repair;
     this.#options.trace.event('halted', { reason: error.message });
     this.#closing ??= this.#shutDown(error, this.door.awaitsRepair ? REPAIR_GRACE_MS : DISK_GRACE_MS);
-    this.#drained();
+    this.#endWait();
   }
 
   async #shutDown(reason: Error | undefined, timeoutMs: number): Promise<void> {

@@ -65,7 +65,10 @@ function checksum(platform: Platform, identity: Identity): string {
  */
 export function readIdentity(disk: Disk, platform: Platform, file: string = IDENTITY_FILE): Identity | undefined {
   if (!disk.list('').includes(file)) return undefined;
-  const bytes = disk.read(file, 0, IDENTITY_BYTES_MAX);
+  return decodeIdentity(platform, disk.read(file, 0, IDENTITY_BYTES_MAX), file);
+}
+
+export function decodeIdentity(platform: Platform, bytes: Uint8Array, file: string): Identity {
   const damaged = (detail: string): WalError => new WalError('corrupt', file, 0, detail);
   let parsed: unknown;
   try {

@@ -24,7 +24,7 @@ import { ENTRY_DATA_BYTES_MAX, ENTRY_OVERHEAD_BYTES, HARD_STATE_BYTES, RESET_BYT
 import { fileBytesMax } from './format/sectors.js';
 import { encodeSegmentHeader, SEGMENT_BYTES_MAX, SEGMENT_HEADER_BYTES, WAL_DIRECTORY } from './format/segment.js';
 import type { LogMarks } from './marks.js';
-import { SegmentPreparer } from './preparer.js';
+import { type PreparedSegment, SegmentPreparer } from './preparer.js';
 import { type SegmentInfo, segmentInfo, type WrittenSegment, writtenOf } from './segment-info.js';
 import { SegmentRemover } from './segment-remover.js';
 import { SNAPSHOT_DIRECTORY } from './snapshot-file.js';
@@ -128,6 +128,8 @@ export class Wal {
   #closed = false;
   /** True if the next write must go into a new segment. */
   #isLeaving = false;
+  /** True while the log syncs the current segment in order to move to the prepared one. */
+  #isChanging = false;
   #bytesWritten = 0;
   #pendingBytes = 0;
 
@@ -177,6 +179,16 @@ export class Wal {
   /** The segments as far as their writes have finished, oldest first. */
   get written(): readonly WrittenSegment[] {
     return writtenOf(this.#segments, { endBytes: this.#offset, chain: this.#chain });
+  }
+
+  /** The file that waits to become the next segment. */
+  get prepared(): PreparedSegment | undefined {
+    return this.#preparer.ready;
+  }
+
+  /** Makes the prepared file anew, unless the log is just moving to it. */
+  prepareAgain(): void {
+    if (this.#preparer.state === 'ready' && !this.#isChanging) this.#prepare();
   }
 
   /** True while segments are being removed. */
@@ -313,12 +325,14 @@ export class Wal {
 
   /** Switches to the prepared segment, because the queued batches do not fit into the current one. */
   #changeSegment(gathered: readonly Pending[], then: () => void): void {
+    this.#isChanging = true;
     // Sync the old segment first: a new segment's header implies that everything before it is durable.
     this.#syncUnsynced((error) => {
       if (error !== undefined) {
         this.#fail(gathered, error);
         return;
       }
+      this.#isChanging = false;
       this.#capacityBytes = this.#preparer.take();
       this.#prepareAtBytes = this.#capacityBytes / 4;
       this.#isLeaving = false;

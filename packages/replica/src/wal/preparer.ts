@@ -6,14 +6,19 @@ import type { Disk, DiskError } from '../seams/index.js';
 import { segmentPath, WAL_DIRECTORY } from './format/segment.js';
 import { inOrder } from './steps.js';
 
+export interface PreparedSegment {
+  readonly path: string;
+  readonly sizeBytes: number;
+}
+
 export class SegmentPreparer {
   readonly #disk: Disk;
   readonly #failed: (error: DiskError) => void;
   #state: 'none' | 'preparing' | 'ready' = 'none';
-  #sizeBytes = 0;
+  #file: PreparedSegment = { path: '', sizeBytes: 0 };
   #idle: (() => void) | undefined;
 
-  /** `failed` is called for every disk error except a full disk. */
+  /** `failed` is called for every disk error except a full disk and a missing directory. */
   constructor(disk: Disk, failed: (error: DiskError) => void) {
     this.#disk = disk;
     this.#failed = failed;
@@ -23,10 +28,15 @@ export class SegmentPreparer {
     return this.#state;
   }
 
+  /** The prepared file, while the state is `ready`. */
+  get ready(): PreparedSegment | undefined {
+    return this.#state === 'ready' ? this.#file : undefined;
+  }
+
   prepare(sequence: number, sizeBytes: number): void {
     const path = segmentPath(sequence);
     this.#state = 'preparing';
-    this.#sizeBytes = sizeBytes;
+    this.#file = { path, sizeBytes };
     inOrder(
       [
         (next) => this.#disk.create(path, sizeBytes, next),
@@ -35,7 +45,7 @@ export class SegmentPreparer {
       ],
       (error) => {
         if (error === undefined) this.#end('ready');
-        else if (error.code === 'full') this.#giveBack(path);
+        else if (error.code === 'full' || error.code === 'not-found') this.#giveBack(path);
         else {
           this.#failed(error);
           this.#end('none');
@@ -47,7 +57,7 @@ export class SegmentPreparer {
   /** Transfers ownership of the prepared segment file to the caller, and returns the file's size in bytes. */
   take(): number {
     this.#state = 'none';
-    return this.#sizeBytes;
+    return this.#file.sizeBytes;
   }
 
   /** Calls `done` as soon as no segment is being prepared. */
@@ -56,7 +66,10 @@ export class SegmentPreparer {
     else done();
   }
 
-  /** Removes the partly prepared next segment when the disk is full. The current segment can then grow into the freed space. */
+  /**
+   * Removes the partly prepared next segment, and lets the current segment grow instead. On a full disk, it can use the freed space. If
+   * another program has removed the log's directory, the member must stay up to write its files again.
+   */
   #giveBack(path: string): void {
     this.#disk.remove(path, (error) => {
       if (error !== undefined && error.code !== 'not-found') this.#failed(error);

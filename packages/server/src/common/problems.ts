@@ -49,6 +49,20 @@ export function givingWayProblems(
   );
 }
 
+export function fileProblems(views: readonly Pick<MemberStatus, 'name' | 'fileDamage'>[]): readonly Problem[] {
+  return views.flatMap(({ name, fileDamage }) => {
+    if (fileDamage === undefined) return [];
+    const { reason, timeMs, isReplaced } = fileDamage;
+    const remedy = isReplaced
+      ? 'it has written its data again from memory. Keep cleanups out of its data directory, or test its disk. This message ends after a day or a restart'
+      : 'do not stop it before it has written its data again from memory';
+    return {
+      title: `${name} lost a file at ${new Date(timeMs).toISOString()} (${reason})`,
+      remedy: `${remedy} (${MEMBER_DIFFERS_PAGE})`,
+    };
+  });
+}
+
 export function quorumOf(voters: number): number {
   return Math.floor(voters / 2) + 1;
 }

@@ -34,7 +34,7 @@ export const checkSettings: { readonly [K in keyof CheckConfig]: Setting<CheckCo
   fileCheckMs: setting(
     'QUORATE_FILE_CHECK_INTERVAL',
     duration(0, 21 * DAY_MS),
-    "time between two checks of the member's own files, which a new snapshot replaces if they are damaged; 0 turns the checks off",
+    "time between two checks of the member's own files, which a new snapshot replaces if they are damaged; 0 turns the checks off, but a removed file is always noticed",
     { default: DAY_MS, option: 'fileCheckMs' },
   ),
 };

@@ -9,33 +9,30 @@
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
  * those machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/ownership.ts). Another machine may revoke
  * the claim only after `stillMs` without such a renewal (core/ownership/takeover.ts).
+ *
+ * A holder whose claim is gone has lost the directory, with one exception: see reclaimIf().
  */
 import { randomInt } from 'node:crypto';
-import { type FSWatcher, realpathSync, utimes, watch, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { existsSync, realpathSync } from 'node:fs';
 import { HeldDirectory, type Ownership } from '../../core/ownership/ownership.js';
 import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
 import { nodeLoop } from '../system/event-loop.js';
-import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
-import { operatingSystem } from '../system/operating-system.js';
 import { later } from '../system/timers.js';
 import { WakefulClock } from '../system/wakeful-clock.js';
-import {
-  claimsIn,
-  type DirectoryClaim,
-  HELD_SUFFIX,
-  ownClaim,
-  readClaim,
-  removeClaim,
-  stateOf,
-} from './directory-claim.js';
+import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
-import { toDiskError } from './to-disk-error.js';
+import { makeFolder } from './make-directory.js';
+import { OwnClaim } from './own-claim.js';
 
 export interface DirectoryLock extends Ownership {
   /** Name of the lock file, whose mtime changes with each renewal. */
   readonly file: string;
+  /**
+   * Lets the holder claim the directory again if another program deletes its claim, as `rm -r` does. `isVacant` must return false if any
+   * other process may have stored data there meanwhile.
+   */
+  reclaimIf(isVacant: () => boolean): void;
   /** Releases the directory. A second call does nothing. */
   release(): void;
 }
@@ -73,6 +70,8 @@ const SILENT_SHARE = 0.2;
  */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
+/** Number of looks for which a holder without a claim waits, because `rm -r` may delete the claim first and the data later. */
+const VACANCY_LOOKS = 8;
 
 /** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
 export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
@@ -82,7 +81,7 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
     try {
       // Look before claiming, because a claim without a chance could still make another process give up.
       await refuseLiving(folder, claimsIn(folder), ownClaim(folder, false));
-      lock = await ClaimedDirectory.claim(folder, options);
+      lock = new ClaimedDirectory(folder, await OwnClaim.write(folder, options.mayAttach === true), options);
       await lock.refuseOthers(options.stillMs ?? STILL_MS);
       return lock;
     } catch (error) {
@@ -95,29 +94,16 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
 
 class ClaimedDirectory implements DirectoryLock {
   readonly #folder: string;
-  readonly #name: string;
-  readonly #claim: DirectoryClaim;
-  readonly #lock: KernelLock | undefined;
   readonly #held: HeldDirectory;
-  readonly #watcher: FSWatcher | undefined;
-  /**
-   * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
-   * set back.
-   */
-  #mark: number = Math.floor(Date.now() / 1000);
+  #own: OwnClaim;
+  #isVacant: (() => boolean) | undefined;
+  /** The attempt to claim the directory again. It stays here if it has failed. */
+  #reclaiming: Promise<DiskError | undefined> | undefined;
   #isReleased = false;
 
-  private constructor(
-    folder: string,
-    name: string,
-    claim: DirectoryClaim,
-    lock: KernelLock | undefined,
-    { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions,
-  ) {
+  constructor(folder: string, own: OwnClaim, { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions) {
     this.#folder = folder;
-    this.#name = name;
-    this.#claim = claim;
-    this.#lock = lock;
+    this.#own = own;
     this.#held = new HeldDirectory({
       clock: new WakefulClock(),
       loop: nodeLoop,
@@ -125,54 +111,66 @@ class ClaimedDirectory implements DirectoryLock {
       renew: (done) => this.#renew(done),
       lost,
     });
-    this.#watcher = watchFor(folder, name, () => this.confirm(() => {}));
-  }
-
-  static async claim(folder: string, options: DirectoryLockOptions): Promise<ClaimedDirectory> {
-    const name = `lock-${process.pid}-${randomInt(2 ** 48 - 1)}`;
-    // Take the kernel lock before writing the lock file. Otherwise another process could consider the file stale and delete it.
-    const lock = await holdByKernel(folder, `${name}${HELD_SUFFIX}`);
-    const claim = { ...ownClaim(folder, lock !== undefined), ...(options.mayAttach === true && { mayAttach: true }) };
-    try {
-      writeFileSync(join(folder, name), JSON.stringify(claim), { mode: 0o644, flag: 'wx' });
-    } catch (error) {
-      lock?.release();
-      throw toDiskError('lock', folder, error);
-    }
-    return new ClaimedDirectory(folder, name, claim, lock, options);
+    own.watch(() => this.confirm(() => {}));
   }
 
   get file(): string {
-    return this.#name;
+    return this.#own.name;
   }
 
   get isDoubtful(): boolean {
-    return this.#held.isDoubtful;
+    return this.#reclaiming !== undefined || this.#held.isDoubtful;
   }
 
   confirm(done: (error: DiskError | undefined) => void): void {
     this.#held.confirm(done);
   }
 
+  reclaimIf(isVacant: () => boolean): void {
+    this.#isVacant = isVacant;
+  }
+
   release(): void {
     if (this.#isReleased) return;
     this.#isReleased = true;
     this.#held.release();
-    this.#watcher?.close();
-    try {
-      removeClaim(this.#folder, this.#name);
-    } catch {
-      // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts
-      // as stale once the kernel lock is released.
-    }
-    this.#lock?.release();
+    this.#own.release();
   }
 
   #renew(done: (error: DiskError | undefined) => void): void {
-    this.#mark += 1;
-    utimes(join(this.#folder, this.#name), this.#mark, this.#mark, (error) => {
-      done(error ? toDiskError('lock', this.#name, error) : undefined);
+    const own = this.#own;
+    own.renew((error) => {
+      if (error?.code !== 'not-found' || this.#isVacant === undefined) return done(error);
+      if (own !== this.#own) return this.#renew(done);
+      this.#reclaiming ??= this.#reclaim(this.#isVacant).then(
+        (isClaimed) => (isClaimed ? undefined : error),
+        () => error,
+      );
+      void this.#reclaiming.then(done);
     });
+  }
+
+  /** Writes a new claim if the directory turns out to be vacant. Returns whether this process holds the directory again. */
+  async #reclaim(isVacant: () => boolean): Promise<boolean> {
+    const isContested = (own?: OwnClaim): boolean =>
+      this.#isReleased || (existsSync(this.#folder) && claimsIn(this.#folder).some((name) => name !== own?.name));
+    for (let look = 0; look === 0 || !isVacant(); look += 1) {
+      // A directory that was only moved still has all data. A second copy would let the same member run twice.
+      if (look === VACANCY_LOOKS || !this.#own.isDeleted || isContested()) return false;
+      await pause(LOOK_MS);
+    }
+    if (isContested()) return false;
+    await makeFolder(this.#folder);
+    const own = await OwnClaim.write(this.#folder, this.#own.claim.mayAttach === true);
+    if (isContested(own) || !isVacant()) {
+      own.release();
+      return false;
+    }
+    this.#own.release();
+    this.#own = own;
+    this.#reclaiming = undefined;
+    own.watch(() => this.confirm(() => {}));
+    return true;
   }
 
   /**
@@ -180,9 +178,9 @@ class ClaimedDirectory implements DirectoryLock {
    * alive, waits up to `stillMs` to see whether the owner renews the file.
    */
   async refuseOthers(stillMs: number): Promise<void> {
-    const others = claimsIn(this.#folder).filter((name) => name !== this.#name);
-    const unknown = await refuseLiving(this.#folder, others, this.#claim);
-    const former = new FormerHolders(this.#folder, this.#name);
+    const others = claimsIn(this.#folder).filter((name) => name !== this.file);
+    const unknown = await refuseLiving(this.#folder, others, this.#own.claim);
+    const former = new FormerHolders(this.#folder, this.file);
     if (unknown.length > 0) await this.#takeFrom(former, unknown, stillMs);
     await former.shutOut(() => this.#confirmed());
     for (const name of others) removeClaim(this.#folder, name);
@@ -206,7 +204,7 @@ class ClaimedDirectory implements DirectoryLock {
       const seen = takeover.look(performance.now());
       if (seen === 'over') return;
       if (seen !== undefined)
-        throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#claim), this.#claim, false);
+        throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#own.claim), this.#own.claim, false);
       if (performance.now() >= explainAtMs) {
         explainAtMs = Infinity;
         for (const name of names) this.#explainWait(name, stillMs);
@@ -216,11 +214,14 @@ class ClaimedDirectory implements DirectoryLock {
   }
 
   #explainWait(name: string, stillMs: number): void {
-    const { pid, host = 'an unknown host' } = readClaim(this.#folder, name, this.#claim);
+    const { pid, host = 'an unknown host' } = readClaim(this.#folder, name, this.#own.claim);
     const reason = `the process with pid ${pid} on ${host} did not close it, and may still run on another machine`;
-    process.emitWarning(`waiting ${stillMs / 1000} s for ${this.#folder}: ${reason} (this is ${this.#claim.host})`, {
-      code: 'QUORATE_DIRECTORY',
-    });
+    process.emitWarning(
+      `waiting ${stillMs / 1000} s for ${this.#folder}: ${reason} (this is ${this.#own.claim.host})`,
+      {
+        code: 'QUORATE_DIRECTORY',
+      },
+    );
   }
 }
 
@@ -247,26 +248,6 @@ function refusal(
     ? `already open in this process (pid ${pid})`
     : `in use by the process with pid ${pid}${where}`;
   return new DirectoryInUse(folder, detail, mayAttach);
-}
-
-/**
- * Calls `changed` as soon as the lock file is removed or renamed. Without this watch, the process would notice only when it next renews the
- * file.
- *
- * The watch is needed only on Linux, where a Quorate 0.1.0 process in another container may delete the file.
- */
-function watchFor(folder: string, name: string, changed: () => void): FSWatcher | undefined {
-  if (!operatingSystem().hasContainers) return undefined;
-  try {
-    const watcher = watch(folder, { persistent: false }, (event, file) => {
-      if (event === 'rename' && file === name) changed();
-    });
-    // Ignore watch errors: the system may not support file watchers, or may have none left. If the lock file disappears, the next attempt
-    // to renew it still notices.
-    return watcher.on('error', () => watcher.close());
-  } catch {
-    return undefined;
-  }
 }
 
 function pause(delayMs: number): Promise<void> {

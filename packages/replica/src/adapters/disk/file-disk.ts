@@ -11,6 +11,7 @@ import {
   closeSync,
   constants,
   fdatasync,
+  fstatSync,
   fsync,
   ftruncate,
   open,
@@ -71,7 +72,8 @@ const SYNCED_WRITES: number | undefined = operatingSystem().hasSyncedWrites
 
 export class FileDisk implements Disk {
   readonly watch: DiskWatch = new DiskWatch(systemClock);
-  readonly #root: string;
+  /** The directory's path without symbolic links, which a deploy may point elsewhere. */
+  readonly root: string;
   readonly #order = new PathOrder();
   readonly #removal = new GradualRemoval();
   readonly #pace: Pace;
@@ -88,7 +90,7 @@ export class FileDisk implements Disk {
 
   /** `root` must exist. A relative path is resolved now, because the process may change its working directory. */
   constructor(root: string, pace: Pace = new DiskPace()) {
-    this.#root = realpathSync(root);
+    this.root = realpathSync(root);
     this.#pace = pace;
   }
 
@@ -192,14 +194,14 @@ export class FileDisk implements Disk {
     this.#withFile('write', path, done, (file, finished) => {
       // Use O_DSYNC only if all earlier writes to the file are synced, because O_DSYNC covers only the write itself. Otherwise call
       // fdatasync() after the write.
-      if (SYNCED_WRITES !== undefined && !file.isUnsynced) {
-        this.#withSyncedFd(file, path, finished, (fd) => this.#writeThrough(fd, offset, chunks, finished));
-        return;
+      if (SYNCED_WRITES === undefined || file.isUnsynced) writeAndSync(file, offset, chunks, finished);
+      else if (file.syncedFd !== undefined) this.#writeThrough(file.syncedFd, offset, chunks, finished);
+      else {
+        this.#openSynced(file, path, () => {
+          if (file.syncedFd === undefined) writeAndSync(file, offset, chunks, finished);
+          else this.#writeThrough(file.syncedFd, offset, chunks, finished);
+        });
       }
-      writeAll(file.fd, offset, chunks, (error) => {
-        if (error) finished(error);
-        else syncFile(file, finished);
-      });
     });
   }
 
@@ -255,7 +257,7 @@ export class FileDisk implements Disk {
     if (path.startsWith('/') || path.split('/').includes('..')) {
       throw new Error(`assertion failed: ${path} is not a path within the data directory`);
     }
-    return join(this.#root, path);
+    return join(this.root, path);
   }
 
   #run(operation: string, paths: readonly string[], done: DiskDone, start: (finished: FileCallback) => void): void {
@@ -265,7 +267,7 @@ export class FileDisk implements Disk {
       const finished: FileCallback = (error) => {
         this.watch.end(watched);
         leave();
-        const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.#root) : undefined;
+        const failure = error ? toDiskError(operation, paths[0] ?? '', error, this.root) : undefined;
         if (failure?.code === 'full') this.#removal.hasten();
         try {
           done(failure);
@@ -325,18 +327,15 @@ export class FileDisk implements Disk {
     });
   }
 
-  #withSyncedFd(file: OpenFile, path: string, finished: FileCallback, use: (fd: number) => void): void {
-    if (file.syncedFd !== undefined) {
-      use(file.syncedFd);
-      return;
-    }
-    openPatiently(this.#path(path), SYNCED_WRITES as number, (error, fd) => {
-      if (fd === undefined) {
-        finished(error);
-        return;
-      }
-      file.syncedFd = fd;
-      use(fd);
+  /**
+   * Tries to set the file's `syncedFd`. If another program has removed or replaced the file, all writes must keep going to the open one,
+   * until the member notices the loss and writes its files again.
+   */
+  #openSynced(file: OpenFile, path: string, then: () => void): void {
+    open(this.#path(path), SYNCED_WRITES as number, (error, fd) => {
+      if (!error && isSameFile(fd, file.fd)) file.syncedFd = fd;
+      else if (!error) close(fd, () => {});
+      then();
     });
   }
 
@@ -394,6 +393,21 @@ export class FileDisk implements Disk {
 
 function rethrow(error: unknown): never {
   throw error;
+}
+
+function isSameFile(fd: number, other: number): boolean {
+  try {
+    return fstatSync(fd, { bigint: true }).ino === fstatSync(other, { bigint: true }).ino;
+  } catch {
+    return false;
+  }
+}
+
+function writeAndSync(file: OpenFile, offset: number, chunks: readonly Uint8Array[], finished: FileCallback): void {
+  writeAll(file.fd, offset, chunks, (error) => {
+    if (error) finished(error);
+    else syncFile(file, finished);
+  });
 }
 
 function syncFile(file: OpenFile, finished: FileCallback): void {

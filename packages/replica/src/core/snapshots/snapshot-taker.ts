@@ -38,6 +38,7 @@ interface Running {
   writing: boolean;
   /** All bytes are written; the file only needs its final name. */
   exhausted: boolean;
+  isUrgent: boolean;
   readonly begunMs: number;
   /** Milliseconds spent serialising this snapshot. */
   encodingMs: number;
@@ -72,6 +73,7 @@ export class SnapshotTaker {
       writer: new SnapshotWriter(disk, platform, ids, state.metadata),
       writing: false,
       exhausted: false,
+      isUrgent: false,
       begunMs: clock.nowMs(),
       encodingMs: 0,
     };
@@ -79,8 +81,13 @@ export class SnapshotTaker {
 
   /** Resets the per-tick byte budget. A snapshot that holds too much memory loses its rate limit, because it must not be aborted. */
   tick(): void {
-    this.#budgetBytes =
-      this.#running?.state.isOverLimit === true ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES_PER_TICK_MAX;
+    const isUnlimited = this.#running !== undefined && (this.#running.isUrgent || this.#running.state.isOverLimit);
+    this.#budgetBytes = isUnlimited ? Number.POSITIVE_INFINITY : SNAPSHOT_BYTES_PER_TICK_MAX;
+  }
+
+  /** Lifts the rate limit of the running snapshot from the next tick on. */
+  hurry(): void {
+    if (this.#running !== undefined) this.#running.isUrgent = true;
   }
 
   /**

@@ -127,9 +127,12 @@ export class Snapshots {
       this.takenTotal += 1;
       this.#supersede(snapshot);
     };
-    // An extra snapshot replaces a damaged file. A member that halted for its failure would lose the only whole copy, in its memory.
+    // An extra snapshot replaces a damaged file, and `not-found` means that another program removes files. A member that halted for
+    // either failure could lose the only whole copy, in its memory.
     const notTaken = (error: DiskError): void =>
-      this.#isExtra ? trace.event('file-check-failed', { reason: error.message }) : failed(error);
+      this.#isExtra || error.code === 'not-found'
+        ? trace.event('file-check-failed', { reason: error.message })
+        : failed(error);
     const outcomes = { ...ends, taken, failed: notTaken };
     this.#taker = new SnapshotTaker({ disk, platform, ids: options, trace, sliceBytes, ...outcomes });
   }
@@ -149,8 +152,9 @@ export class Snapshots {
     return this.#newest;
   }
 
-  /** Asks for a snapshot, unless one is under way. It may have the index of the newest one, and then replaces that file. */
+  /** Asks for a snapshot, or hurries the one under way. It may have the index of the newest one, and then replaces that file. */
   takeSoon(): void {
+    this.#taker.hurry();
     this.#isWanted = !this.#taker.active && !this.#receiver.active && this.#owner.state().appliedIndex > 0;
   }
 

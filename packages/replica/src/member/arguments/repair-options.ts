@@ -10,7 +10,7 @@ export interface RepairTuning {
   readonly repair: boolean;
   /**
    * Milliseconds between two checks of the member's own files, up to 21 days. The member replaces a damaged file with a new snapshot.
-   * Default one day; 0 turns the checks off.
+   * Default one day; 0 turns the checks off. A removed, emptied or replaced file is always noticed within seconds.
    */
   readonly fileCheckMs: number;
   /** Whether a member that differs stops, and is repaired by the next open(). A server reopens its listeners with the member. @internal */

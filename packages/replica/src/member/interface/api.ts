@@ -18,7 +18,7 @@ import type {
 import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
 import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
 import type { BackupStatus } from './backup.js';
-import type { FileMetrics } from './files.js';
+import type { FileDamage, FileMetrics } from './files.js';
 
 export type Bytes = string | Uint8Array;
 
@@ -262,6 +262,8 @@ export interface MemberStatus {
   readonly matchIndex: Readonly<Record<number, number>>;
   /** The state of continuous backup. Absent if this member has no backup settings. */
   readonly backup?: BackupStatus;
+  /** The latest damage to this member's files. Absent if there was none since its start, or for a day. */
+  readonly fileDamage?: FileDamage;
 }
 
 export interface Cluster {

@@ -15,3 +15,14 @@ export interface FileMetrics {
   /** 1 while the data directory holds a file such as `former-state.db`, with a state that the leader's snapshot has contradicted. Otherwise 0. */
   readonly formerState: number;
 }
+
+/** A file that the running member has found damaged, removed or replaced. */
+export interface FileDamage {
+  /** The file's path within the data directory. */
+  readonly file: string;
+  readonly reason: string;
+  /** Date of the finding, in milliseconds since 1970. */
+  readonly timeMs: number;
+  /** Whether the member has written its data to new files. Until then, only its memory has all data. */
+  readonly isReplaced: boolean;
+}

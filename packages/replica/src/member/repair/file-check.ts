@@ -1,33 +1,37 @@
 /**
- * Reads a running member's files from time to time. A member reads them only at a start otherwise, and damage would show when the files are
- * needed, perhaps at several members at once.
+ * Checks a running member's files, and replaces damaged ones from memory. A member reads them only at a start otherwise, and damage would
+ * show when the files are needed, perhaps at several members at once.
  *
- * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
- * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
+ * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A whole reading, daily by
+ * default, finds the faults of a disk.
  */
 
 import { readdir } from 'node:fs';
 import { backoffMs } from '@quorate/api/common/backoff';
-import { nodePlatform } from '../../adapters/system/platform.js';
 import { systemCalendar } from '../../adapters/system/system.js';
 import { forget, later } from '../../adapters/system/timers.js';
+import type { Ownership } from '../../core/ownership/ownership.js';
 import type { Replica } from '../../core/replica.js';
 import { isFormerState } from '../../core/snapshots/former-state.js';
-import { type Disk, DiskError, type Tracer } from '../../seams/index.js';
+import { DiskError, type Tracer } from '../../seams/index.js';
 import { WalError } from '../../wal/format/errors.js';
-import { IDENTITY_FILE, type Identity, readIdentity, writeIdentity } from '../../wal/identity.js';
+import type { Identity } from '../../wal/identity.js';
 import { done } from '../interface/data-directory.js';
-import type { FileMetrics } from '../interface/files.js';
+import type { FileDamage, FileMetrics } from '../interface/files.js';
 import { isDamage } from '../interface/member-errors.js';
-import { absolute } from '../start/open-directory.js';
+import { absolute, type OpenDirectory } from '../start/open-directory.js';
 import { FileVerifier } from './file-verifier.js';
+import { type NeededFile, NeededFiles } from './needed-files.js';
 import { readRepairs } from './records.js';
 
 /** Rate of reading: 16 MiB per second. */
 const BYTES_PER_MS = (16 * 1024 * 1024) / 1000;
-/** Milliseconds between two looks at a repair. The pause doubles, because each look may start a snapshot. */
+const PROBE_MS = 1_000;
+const REPORTED_MS = 24 * 3_600_000;
+/** Milliseconds between two looks at a repair. The pause doubles every LOOKS_PER_DOUBLING, because each look may start a snapshot. */
 const LOOK_MS = 50;
-const LOOK_MS_MAX = 60_000;
+const LOOK_MS_MAX = 10_000;
+const LOOKS_PER_DOUBLING = 8;
 
 export interface FileCheckOptions extends Identity {
   readonly dir: string;
@@ -36,34 +40,28 @@ export interface FileCheckOptions extends Identity {
   readonly faulted: (error: unknown) => void;
 }
 
-/** A file that the member would need at a start. */
-interface Needed {
-  readonly file: string;
-  verify(): Promise<void> | void;
-  /** False once a start would no longer read the bytes that were verified. */
-  isNeeded(): boolean;
-  /** Takes a step towards making those bytes unnecessary. */
-  replace(): Promise<void> | void;
-}
-
 export class FileCheck {
   readonly #replica: Replica;
-  readonly #disk: Disk;
+  readonly #ownership: Ownership;
   readonly #options: FileCheckOptions;
-  readonly #verifier: FileVerifier;
-  readonly #metrics: { -readonly [Name in Exclude<keyof FileMetrics, 'formerState'>]: FileMetrics[Name] };
-  #timer: NodeJS.Timeout | undefined;
+  readonly #files: NeededFiles;
+  readonly #metrics: { -readonly [Name in Exclude<keyof FileMetrics, 'formerState' | 'damaged'>]: FileMetrics[Name] };
+  readonly #timers = new Set<NodeJS.Timeout>();
+  /** The damaged files that are not replaced yet, each with the promise of its replacement. */
+  readonly #damaged = new Map<string, Promise<void>>();
+  #lastDamage: Omit<FileDamage, 'isReplaced'> | undefined;
   #isClosed = false;
   #isLooking = false;
 
-  constructor(replica: Replica, disk: Disk, options: FileCheckOptions) {
-    const { clusterId, memberId, dir } = options;
+  constructor(replica: Replica, { disk, ownership }: OpenDirectory, options: FileCheckOptions) {
+    const { clusterId, memberId } = options;
     const { repairs, repairedAtMs } = readRepairs(disk);
     this.#replica = replica;
-    this.#disk = disk;
+    this.#ownership = ownership;
     this.#options = options;
     const pace = (bytes: number): Promise<void> => this.#pause(bytes / BYTES_PER_MS);
-    this.#verifier = new FileVerifier({ clusterId, memberId, dir: absolute(dir), pace });
+    const verifier = new FileVerifier({ clusterId, memberId, dir: disk.root, pace });
+    this.#files = new NeededFiles(replica, disk, options, verifier);
     // The start has just read every file.
     this.#metrics = {
       repairs,
@@ -71,14 +69,21 @@ export class FileCheck {
       checks: 0,
       checkedAtMs: systemCalendar.dateMs(),
       damagedTotal: 0,
-      damaged: 0,
     };
   }
 
   get metrics(): FileMetrics {
     const { hasFormerState } = this.#replica.snapshots;
     if (hasFormerState) this.#lookForFormerState();
-    return { ...this.#metrics, formerState: Number(hasFormerState) };
+    return { ...this.#metrics, damaged: Math.min(1, this.#damaged.size), formerState: Number(hasFormerState) };
+  }
+
+  /** The latest damage, until a day after it was found and replaced. A daily cleanup thus stays in sight. */
+  get damage(): FileDamage | undefined {
+    const last = this.#lastDamage;
+    const isReplaced = this.#damaged.size === 0;
+    if (last === undefined || (isReplaced && systemCalendar.dateMs() - last.timeMs > REPORTED_MS)) return undefined;
+    return { ...last, isReplaced };
   }
 
   /** The operator deletes the file to end the alert. A scrape must not wait for the disk, so the next one gets the result. */
@@ -92,106 +97,106 @@ export class FileCheck {
   }
 
   start(): void {
-    if (this.#options.fileCheckMs > 0) this.#run().catch(this.#options.faulted);
+    const { fileCheckMs, faulted } = this.#options;
+    this.#repeat(PROBE_MS, () => this.probe()).catch(faulted);
+    if (fileCheckMs > 0) this.#repeat(fileCheckMs, () => this.#verify()).catch(faulted);
   }
 
   close(): void {
     this.#isClosed = true;
-    forget(this.#timer);
+    for (const timer of this.#timers) forget(timer);
   }
 
-  async #run(): Promise<void> {
-    for (;;) {
-      await this.#pause(this.#options.fileCheckMs);
-      try {
-        await this.#check();
-      } catch (error) {
+  /** Probes the files, and begins to replace the damaged ones. */
+  async probe(): Promise<void> {
+    for (const needed of this.#files.list()) {
+      await this.#check(needed, needed.probe).catch((error: unknown) => {
+        // A lack of file descriptors, for example, says nothing about the file. The whole reading reports such errors.
         if (!(error instanceof DiskError)) throw error;
-        this.#options.trace.event('file-check-failed', { reason: error.message });
-      }
+      });
     }
   }
 
-  async #check(): Promise<void> {
-    const { trace } = this.#options;
-    const metrics = this.#metrics;
-    const files = [this.#identity(), ...this.#snapshot(), ...this.#segments()];
-    for (const needed of files) {
-      const reason = await this.#damageOf(needed);
-      if (reason === undefined) continue;
-      const { file } = needed;
-      metrics.damagedTotal += 1;
-      metrics.damaged = 1;
-      trace.event('file-damaged', { file, reason });
-      for (let retries = 0; needed.isNeeded(); retries += 1) {
-        await needed.replace();
-        await this.#pause(backoffMs(retries, LOOK_MS, LOOK_MS_MAX));
-      }
-      metrics.damaged = 0;
-      trace.event('file-replaced', { file });
+  /** Resolves once all damaged files are replaced, and a probe has found their replacements in place. */
+  async whole(): Promise<void> {
+    while (this.#damaged.size > 0) {
+      await Promise.all(this.#damaged.values());
+      await this.probe();
     }
-    metrics.checks += 1;
-    metrics.checkedAtMs = systemCalendar.dateMs();
-    trace.event('files-checked', { files: files.length });
   }
 
-  async #damageOf(needed: Needed): Promise<string | undefined> {
+  async #repeat(pauseMs: number, work: () => Promise<void>): Promise<void> {
+    for (;;) {
+      await this.#pause(pauseMs);
+      await this.#attempt(work);
+    }
+  }
+
+  async #attempt(work: () => Promise<void> | void): Promise<void> {
     try {
-      if (needed.isNeeded()) await needed.verify();
-      return undefined;
+      await work();
     } catch (error) {
-      // The member has written these files itself, so a missing file, another version or other ids are damage too.
-      const isLost = error instanceof DiskError && error.code === 'not-found';
-      if (!(isLost || error instanceof WalError || isDamage(error))) throw error;
-      // The member may be removing the file, and learns only afterwards that the removal is over.
-      while (this.#replica.wal.isReleasing) await this.#pause(LOOK_MS);
-      return needed.isNeeded() ? (error as Error).message : undefined;
+      if (!(error instanceof DiskError)) throw error;
+      this.#options.trace.event('file-check-failed', { reason: error.message });
     }
   }
 
-  #identity(): Needed {
-    const { clusterId, memberId, name, instance } = this.#options;
-    let isRewritten = false;
-    return {
-      file: IDENTITY_FILE,
-      verify: () => {
-        const found = readIdentity(this.#disk, nodePlatform);
-        if (found?.instance !== instance) throw new WalError('missing', IDENTITY_FILE, 0, 'the identity is missing');
-      },
-      isNeeded: () => !isRewritten,
-      replace: async () => {
-        await done((next) => writeIdentity(this.#disk, nodePlatform, { clusterId, memberId, name, instance }, next));
-        isRewritten = true;
-      },
-    };
+  async #verify(): Promise<void> {
+    const files = this.#files.list();
+    for (const needed of files) await this.#check(needed, needed.verify);
+    await this.whole();
+    this.#metrics.checks += 1;
+    this.#metrics.checkedAtMs = systemCalendar.dateMs();
+    this.#options.trace.event('files-checked', { files: files.length });
   }
 
-  #snapshot(): readonly Needed[] {
-    const { snapshots } = this.#replica;
-    const { newest } = snapshots;
-    if (newest === undefined) return [];
-    const verify = (): Promise<void> => this.#verifier.snapshot(newest);
-    return [
-      { file: newest.file, verify, isNeeded: () => snapshots.newest === newest, replace: () => snapshots.takeSoon() },
-    ];
+  async #check(needed: NeededFile, read: () => Promise<void>): Promise<void> {
+    const { file } = needed;
+    const isOpen = (): boolean => !this.#isClosed && !this.#damaged.has(file) && needed.isNeeded();
+    const reason = isOpen() ? await damageOf(file, read) : undefined;
+    if (reason === undefined) return;
+    // The files differ as well if another process has taken the directory. This member then stops, and must write nothing.
+    await done((next) => this.#ownership.confirm(next));
+    // The member may be removing the file, and learns only afterwards that the removal is over.
+    while (this.#replica.wal.isReleasing) await this.#pause(LOOK_MS);
+    if (!isOpen()) return;
+    this.#metrics.damagedTotal += 1;
+    this.#lastDamage = { file, reason, timeMs: systemCalendar.dateMs() };
+    this.#options.trace.event('file-damaged', { file, reason });
+    const earlier = Promise.all(this.#damaged.values());
+    this.#damaged.set(file, earlier.then(() => this.#replace(needed)).catch(this.#options.faulted));
   }
 
-  #segments(): readonly Needed[] {
-    const { wal, snapshots } = this.#replica;
-    return wal.written.map((segment) => ({
-      file: segment.path,
-      verify: () => this.#verifier.segment(segment, () => wal.endsWith(segment)),
-      isNeeded: () => wal.needs(segment.sequence),
-      replace: () => {
-        if (wal.leave(segment.sequence)) snapshots.takeSoon();
-      },
-    }));
+  async #replace(needed: NeededFile): Promise<void> {
+    for (let looks = 0; needed.isNeeded(); looks += 1) {
+      if (!this.#isClosed) await this.#attempt(() => needed.replace());
+      await this.#pause(backoffMs(Math.floor(looks / LOOKS_PER_DOUBLING), LOOK_MS, LOOK_MS_MAX));
+    }
+    this.#damaged.delete(needed.file);
+    this.#options.trace.event('file-replaced', { file: needed.file });
   }
 
   /** Never resolves once the member has stopped, which ends the check wherever it is. */
   #pause(milliseconds: number): Promise<void> {
     return new Promise((resolve) => {
-      if (!this.#isClosed) this.#timer = later(resolve, milliseconds).unref();
+      if (this.#isClosed) return;
+      const timer = later(() => {
+        this.#timers.delete(timer);
+        resolve();
+      }, milliseconds).unref();
+      this.#timers.add(timer);
     });
+  }
+}
+
+/** Describes the damage that `read` finds. The member has written these files itself, so another version or other ids are damage too. */
+async function damageOf(file: string, read: () => Promise<void>): Promise<string | undefined> {
+  try {
+    await read();
+    return undefined;
+  } catch (error) {
+    if (error instanceof DiskError && error.code === 'not-found') return `another program has removed ${file}`;
+    if (error instanceof WalError || isDamage(error)) return (error as Error).message;
+    throw error;
   }
 }

@@ -8,6 +8,7 @@ import { nodePlatform } from '../../adapters/system/platform.js';
 import { WalError } from '../../wal/format/errors.js';
 import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from '../../wal/format/segment.js';
 import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
+import { decodeIdentity, IDENTITY_BYTES_MAX, IDENTITY_FILE } from '../../wal/identity.js';
 import { PayloadMemory } from '../../wal/payload-memory.js';
 import { READ_WINDOW_BYTES } from '../../wal/read-window.js';
 import type { WrittenSegment } from '../../wal/segment-info.js';
@@ -61,6 +62,31 @@ export class FileVerifier {
 
   constructor(options: VerifierOptions) {
     this.#options = options;
+  }
+
+  async identity(instance: string): Promise<void> {
+    const { bytes } = await this.#readNow(IDENTITY_FILE, 0, IDENTITY_BYTES_MAX);
+    if (decodeIdentity(nodePlatform, bytes, IDENTITY_FILE).instance === instance) return;
+    throw new WalError('foreign', IDENTITY_FILE, 0, 'this is the identity of another data directory');
+  }
+
+  async size(path: string, expectedBytes: number): Promise<void> {
+    const { sizeBytes } = await this.#readNow(path, 0, 0);
+    if (sizeBytes === expectedBytes) return;
+    throw new WalError('corrupt', path, 0, `the file has ${sizeBytes} bytes instead of ${expectedBytes}`);
+  }
+
+  /**
+   * Checks a segment's header and size, and that a frame ends at each of the offsets. An older copy of the file has zeros there, whereas a
+   * frame's last byte is never zero. Inode numbers would not do: `cp` keeps them, and some network file systems change them.
+   */
+  async segmentEnds({ path, sequence }: WrittenSegment, ends: Iterable<number>): Promise<void> {
+    this.#headerOf(path, sequence, await this.#readNow(path, 0, SEGMENT_HEADER_BYTES));
+    for (const end of ends) {
+      if (end <= SEGMENT_HEADER_BYTES) continue;
+      const [last = 0] = (await this.#readNow(path, end - 1, 1)).bytes;
+      if (last === 0) throw new WalError('corrupt', path, end, 'the file lacks writes, as an older copy would');
+    }
   }
 
   async snapshot({ file }: SnapshotFile): Promise<void> {
@@ -118,13 +144,17 @@ export class FileVerifier {
     throw new WalError('corrupt', path, sizeBytes, `the file is cut off, it had ${header.capacityBytes} bytes`);
   }
 
-  /** Opens the file for each read, because an open file would keep its space after the member has removed it. */
   async #read(path: string, offset: number, length: number): Promise<Piece> {
-    const piece = await readPiece(`${this.#options.dir}/${path}`, offset, length).catch((error: unknown) => {
-      throw toDiskError('read', path, error);
-    });
+    const piece = await this.#readNow(path, offset, length);
     await this.#options.pace(piece.bytes.length);
     return piece;
+  }
+
+  /** Opens the file for each read, because an open file would keep its space after the member has removed it. */
+  #readNow(path: string, offset: number, length: number): Promise<Piece> {
+    return readPiece(`${this.#options.dir}/${path}`, offset, length).catch((error: unknown) => {
+      throw toDiskError('read', path, error);
+    });
   }
 }
 

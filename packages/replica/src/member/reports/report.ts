@@ -13,7 +13,7 @@ import {
 } from '../../core/common/json-shape.js';
 import { CHECK_STATUS } from '../../core/members/check-record.js';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
-import type { FileMetrics } from '../interface/files.js';
+import type { FileDamage, FileMetrics } from '../interface/files.js';
 import {
   areSlowRequests,
   isLoad,
@@ -146,6 +146,9 @@ const STATUS: JsonShape<ReportedStatus> = {
   logBytes: isNumber,
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
+  fileDamage: [
+    (value) => hasShape<FileDamage>(value, { file: isText, reason: isText, timeMs: isNumber, isReplaced: isFlag }),
+  ],
   check: [(value) => hasShape(value, CHECK_STATUS)],
   forces: [listOf<{ timeMs: number; revision: number }>({ timeMs: isInteger, revision: isInteger })],
   matchIndex: areNumbers,

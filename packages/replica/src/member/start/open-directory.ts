@@ -7,6 +7,7 @@ import { operatingSystem } from '../../adapters/system/operating-system.js';
 import { forget, repeatedly } from '../../adapters/system/timers.js';
 import type { Ownership } from '../../core/ownership/ownership.js';
 import type { Tracer } from '../../seams/index.js';
+import { IDENTITY_FILE, WAL_DIRECTORY } from '../../wal/wal.js';
 import { unusable } from '../interface/data-directory.js';
 
 const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';
@@ -47,6 +48,17 @@ export class OpenDirectory {
     } catch (error) {
       throw unusable(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');
     }
+  }
+
+  /**
+   * Keeps the directory even if another program deletes it with its lock file, because the running member can write its files again. Any
+   * other process that has used the directory meanwhile has left both an identity and a log.
+   */
+  outlastRemoval(): void {
+    const { disk } = this;
+    this.#lock.reclaimIf(
+      () => !disk.list('').includes(IDENTITY_FILE) || !disk.list(WAL_DIRECTORY).some((name) => name.endsWith('.log')),
+    );
   }
 
   /** Reports operations that take longer than `timeoutMs`, until the directory is unlocked. */

@@ -6,7 +6,7 @@ import type { BackupView, CheckView, Phase, SlowRequestView } from '@quorate/ui/
 import { backupProblems } from '../../common/backup-problems.js';
 import { checkProblems } from '../../common/check-problems.js';
 import { memberIdText } from '../../common/member-id.js';
-import { MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
+import { fileProblems, MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
 import type { Round } from './rounds.js';
 
 const SLOW_REQUESTS_MAX = 100;
@@ -130,6 +130,8 @@ export function advisories({ status, members }: Round, dateMs: number = Date.now
     const title = 'no rehearsal of a restore has succeeded for two days';
     problems.push({ level: 'warn', title, remedy: 'run `quorate backup verify` each day', page: 'backups' });
   }
+  const healed = members.flatMap(({ report }) => (report?.status.fileDamage?.isReplaced === true ? report.status : []));
+  problems.push(...fileProblems(healed).map((one): Problem => ({ ...one, level: 'warn', page: 'checks' })));
   const slow = members
     .flatMap(({ report }) => report?.server?.slowRequests ?? [])
     .filter(({ agoMs }) => agoMs < SLOW_PERIOD_MS);
