@@ -280,9 +280,15 @@ testModes('a serializable read needs no leader, not even to log in', async (t, {
 test('a change after too many failed logins is refused, and its outcome is known', async (t) => {
   const server = await runPlainEtcd(t);
   await guard(server);
-  const put = () => plainQuorate(['put', 'a', 'b', '--user', `root:not ${PASSWORD}`, '-e', server.address]);
-  let refused = await put();
-  while (refused.err.includes('authentication failed')) refused = await put();
+  // The date moves only here, so that the wait grows beyond the command's timeout.
+  let nowMs = Date.now();
+  t.mock.method(Date, 'now', () => nowMs);
+  const put = (password: string) => plainQuorate(['put', 'a', 'b', '--user', `root:${password}`, '-e', server.address]);
+  for (let guess = 0; guess < 13; guess += 1) {
+    nowMs += 300_000;
+    assert.match((await put(`guess ${guess}`)).err, /authentication failed/);
+  }
+  const refused = await put(PASSWORD);
   assert.match(refused.err, /^quorate: too many failed logins/);
   assert.equal(refused.code, 1);
 });

@@ -2,13 +2,17 @@
  * Verifies passwords for every protocol: the throttle first, then the cache of right passwords, and last the hash.
  *
  * The cache must not let a guess avoid the throttle. So the passwords of one user from one address take turns, and a cached password
- * waits for its turn like any other. Requests with equal credentials share a turn and a hash, but each of them counts as an attempt.
+ * waits for its turn like any other. Requests with equal credentials share a turn and a hash.
+ *
+ * The same wrong password counts once, because its repetition is no guess. A program that still has an old password would otherwise lock
+ * out the programs with the new one at its address.
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
 import { isPassword, PasswordsBusyError } from '@quorate/replica/machine';
 import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
+import { TokenMap } from './token-map.js';
 
 /** A failed login. `refused` means that the user is unknown or the password is wrong. */
 export type RefusedLogin =
@@ -64,6 +68,8 @@ export class PasswordChecks {
   /** The wrong passwords that peek() has seen. They are counted apart, because verify() may count them too. */
   readonly #peeks = new FailedLogins();
   #lastPeeked = '';
+  /** The wrong passwords that have been refused and counted, by #guessOf(). */
+  readonly #refused = new TokenMap<true>();
   /** The digest of each user's right password, and the stored hash that it has matched. */
   readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
   /** The last turn in each line. */
@@ -95,7 +101,8 @@ export class PasswordChecks {
     if (right === undefined || this.#peeks.waitMs(user, host) + this.#failures.waitMs(user, host) > 0) return false;
     const digest = this.#digest(user, password);
     if (digest === right) return true;
-    if (digest !== this.#lastPeeked) this.#peeks.failed(user, host);
+    if (digest !== this.#lastPeeked && !this.#refused.get(this.#guessOf(user, host, digest)))
+      this.#peeks.failed(user, host);
     this.#lastPeeked = digest;
     return false;
   }
@@ -152,6 +159,7 @@ export class PasswordChecks {
       return waitMs > 0;
     };
     if (isThrottled()) return { outcome: 'wait', waitMs };
+    if (this.#auth().isEnabled && this.#refused.get(this.#guessOf(user, host, digest))) return { outcome: 'refused' };
     const pauseMs = this.#rightDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
     // The attempts of clients that have left must not hold up the line.
     if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
@@ -175,9 +183,20 @@ export class PasswordChecks {
       if (isRight) {
         this.#failures.succeeded(user, host);
         this.#remember(user, digest, hash);
-      } else this.#failures.failed(user, host);
+      } else this.#countOnce(user, host, digest);
       return { outcome: isRight ? 'ok' : 'refused' };
     }
+  }
+
+  #countOnce(user: string, host: string, digest: string): void {
+    const guess = this.#guessOf(user, host, digest);
+    if (!this.#refused.get(guess)) this.#failures.failed(user, host);
+    this.#refused.set(guess, true);
+  }
+
+  /** The stored hash is a part of the result, because a wrong password can become the right one. */
+  #guessOf(user: string, host: string, digest: string): string {
+    return `${host} ${digest} ${this.#auth().users.get(user)?.passwordHash}`;
   }
 
   #hash(

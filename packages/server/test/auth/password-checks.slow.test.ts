@@ -31,10 +31,27 @@ test('more equal credentials than the queue holds share one check, from any addr
   assert.deepEqual(new Set(await Promise.all(asked)), new Set(['ok']));
 });
 
-test('each request that shares the check of a wrong password counts as a failure', async () => {
+test('the same wrong password counts once, at the same time or later', async () => {
   const callers = annasCallers();
-  const outcomes = await Promise.all(Array.from({ length: 7 }, () => ask(callers, 'wrong', HERE)));
-  assert.deepEqual(outcomes, [...Array.from({ length: 5 }, () => 'refused'), 'wait', 'wait']);
+  const outcomes = await Promise.all(Array.from({ length: 7 }, () => ask(callers, 'old', HERE)));
+  for (let round = 0; round < 30; round += 1) outcomes.push(await ask(callers, round % 2 ? 'old' : 'older', HERE));
+  assert.deepEqual(new Set(outcomes), new Set(['refused']));
+  assert.equal(await ask(callers, PASSWORD, HERE), 'ok');
+});
+
+test('repeating a wrong password gains no guess, and shortens no wait', async (t) => {
+  t.mock.timers.enable({ apis: ['Date'], now: 0 });
+  const callers = annasCallers();
+  const guessedAt: number[] = [];
+  for (let second = 0; second < 40; second += 1) {
+    while ((await ask(callers, `guess ${guessedAt.length}`, HERE)) === 'refused') {
+      guessedAt.push(second);
+      await ask(callers, 'guess 0', HERE);
+    }
+    assert.deepEqual([await ask(callers, 'guess 0', HERE), await ask(callers, PASSWORD, HERE)], ['wait', 'wait']);
+    t.mock.timers.tick(1_000);
+  }
+  assert.deepEqual(guessedAt, [0, 0, 0, 0, 0, 1, 3, 7, 15, 31]);
 });
 
 test('a request counts against its user once the shared check has named the user', async () => {
@@ -95,7 +112,8 @@ test('every protocol limits the rate of Basic requests, and throttles the right 
   for (const [name, read] of Object.entries(protocols)) {
     const burst = await Promise.all(Array.from({ length: 10 }, () => read(basic(name, PASSWORD))));
     assert.ok(burst.filter((text) => text.includes('too many requests')).length >= 7, name);
-    for (let guess = 0; guess < 20; guess += 1) if ((await read(basic(name, 'wrong'))).includes('failed logins')) break;
+    for (let guess = 0; guess < 20; guess += 1)
+      if ((await read(basic(name, `guess ${guess}`))).includes('failed logins')) break;
     const wrong = await read(basic(name, 'wrong'));
     assert.match(wrong, /too many failed logins/);
     assert.equal(await read(basic(name, PASSWORD)), wrong);

@@ -110,6 +110,6 @@ test('failed logins are throttled', async (t) => {
   const attempt = (password: string): Promise<string> => page.outcome('login', { name: 'root', password });
   let outcome = await attempt('wrong');
   assert.equal(outcome, '401 login-failed');
-  while (outcome === '401 login-failed') outcome = await attempt('wrong');
+  for (let guess = 0; outcome === '401 login-failed'; guess += 1) outcome = await attempt(`guess ${guess}`);
   assert.equal(outcome, '429 too-many-requests');
 });
