@@ -18,6 +18,8 @@ export async function dispatchOver(calls: Calls, worker: Applicant, signal: Abor
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ClientError)) throw error;
-    if (!isPassing(error) && REFUSALS[error.refusal].passes !== 'later' && !calls.renewsToken(error)) throw error;
+    // A client with a certificate has no token to renew, and only needs a new stream.
+    const isOutdated = calls.renewsToken(error) || error.refusal === 'InvalidAuthToken';
+    if (!isPassing(error) && REFUSALS[error.refusal].passes !== 'later' && !isOutdated) throw error;
   }
 }

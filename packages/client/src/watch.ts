@@ -102,18 +102,20 @@ export class WatchStreams {
     const call = { signal, metadata: requireLeader ? { hasleader: 'true' } : {}, onSilence };
     while (!cancellation.isCanceled) {
       let stream: Stream | undefined;
+      let wasCreated = false;
       try {
         // No deadline: a watch waits until an endpoint can be reached.
         stream = await this.#calls.stream(SERVICES['etcdserverpb.Watch'].Watch, call, Infinity);
         const request = createRequestOf(this.#range, this.#settings, this.#nextRevision);
         await stream.send({ createRequest: { ...request, fragment: true } });
         for await (const batch of this.#read(stream)) {
+          wasCreated = true;
           backoff.reset();
           yield batch;
         }
       } catch (error) {
         if (cancellation.isCanceled) return;
-        if (!(error instanceof ClientError) || !this.#goesOnAfter(error)) throw error;
+        if (!(error instanceof ClientError) || !this.#goesOnAfter(error, wasCreated)) throw error;
       } finally {
         stream?.cancel();
       }
@@ -138,12 +140,14 @@ export class WatchStreams {
     leave(silent);
   }
 
-  #goesOnAfter(error: ClientError): boolean {
+  #goesOnAfter(error: ClientError, wasCreated: boolean): boolean {
     // The client itself refuses new calls once `callsMax` streams are open. If this happens while an established watch reconnects, the watch
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     const isDelayed = isCrowdedOut || REFUSALS[error.refusal].passes === 'later';
-    return isPassing(error) || (isDelayed && this.#cluster.isKnown) || this.#calls.renewsToken(error);
+    // A certificate needs no token, but names its user only on a stream that began after authentication was enabled.
+    const isOutdated = wasCreated && error.refusal === 'InvalidAuthToken';
+    return isPassing(error) || (isDelayed && this.#cluster.isKnown) || this.#calls.renewsToken(error) || isOutdated;
   }
 
   async *#read(stream: Stream): AsyncGenerator<WatchBatch, void, undefined> {

@@ -132,6 +132,11 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     return isEnabled && (revision < (users.get(caller.user)?.passwordRevision ?? 0) || this.hasOldKey);
   }
 
+  /** Whether a stream's caller must log in again: its login is over, or the stream began before authentication was enabled. @internal */
+  get isOutdated(): boolean {
+    return this.#isLoginOver || (this.#author === undefined && this.#door.rights().auth.isEnabled);
+  }
+
   /** Whether the key that signed the caller's token has been replaced. The caller may simply log in again. */
   get hasOldKey(): boolean {
     const { tokenKey } = this.#door.rights().auth;

@@ -241,10 +241,10 @@ function refusalOf(door: UserDoor, demand: Demand, ifCostly?: 'denied'): RpcFail
   return code && storeFailure(code);
 }
 
-/** An invalid token makes a client log in again and resume, which is all that a new key for tokens asks of it. */
+/** An invalid token makes a client log in again and resume, whereas a denial ends its stream for good. */
 function lossOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
   if (door.stillMay(demand)) return undefined;
-  return door.hasOldKey ? INVALID_TOKEN : etcdFailure('PermissionDenied');
+  return door.isOutdated ? INVALID_TOKEN : etcdFailure('PermissionDenied');
 }
 
 /**

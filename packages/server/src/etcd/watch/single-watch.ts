@@ -206,6 +206,15 @@ export class SingleWatch implements WatchSink {
     return false;
   }
 
+  /**
+   * Ends the watch if its client must log in again. If that waited for the next message, a compaction could come first, and the client could
+   * not resume. A lost permission does wait, because it may be granted again by then.
+   */
+  endIfOutdated(): void {
+    if (identityOf(this.#etcd.door.rights().auth) === this.#judgedBy) return;
+    if (this.#etcd.lossOf?.({ kind: 'watch', ...this.#range })?.refusal !== 'PermissionDenied') this.judge();
+  }
+
   close(): void {
     this.#takeGathered();
     this.watcher.close();

@@ -307,7 +307,8 @@ export class WatchStream implements WatchOwner {
   keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
     for (const watch of this.#watches.values()) {
       const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.hasSeenAll;
-      if (isDue && !this.stream.isFull && watch.judge()) this.#sendProgress(watch);
+      if (!isDue) watch.endIfOutdated();
+      else if (!this.stream.isFull && watch.judge()) this.#sendProgress(watch);
     }
   }
 

@@ -106,6 +106,16 @@ describe('a stream', () => {
     watching.stream.cancel();
   });
 
+  it('of watches asks for a login once users are turned on, without waiting for an event', async (t) => {
+    const server = await runEtcd(t);
+    const watching = new Watching(server);
+    watching.create({ key: bytes('shared'), progressNotify: true });
+    await watching.next();
+    await guard(server);
+    assert.match((await watching.next()).cancelReason, /invalid auth token$/u);
+    watching.stream.cancel();
+  });
+
   it('waits for the check of a password, and loses no request meanwhile', async (t) => {
     const [server] = await start(t);
     const renewals = new Conversation(server, KEEP_ALIVE, { authorization: `Basic ${btoa(`writer:${PASSWORD}`)}` });
