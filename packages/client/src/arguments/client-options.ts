@@ -2,6 +2,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
+import type { Login } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { checks, optionsOf } from './kinds.js';
 import { securityOf, TLS, type TlsOptions } from './tls-options.js';
@@ -21,8 +22,11 @@ export interface ClientOptions {
   readonly endpoints: readonly string[];
   /** TLS options for `https://` endpoints. */
   readonly tls?: TlsOptions;
-  /** Credentials for a cluster with authentication enabled. */
-  readonly auth?: Credentials;
+  /**
+   * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so that the password
+   * can change while the program runs.
+   */
+  readonly auth?: Credentials | { readonly user: string; readonly password: () => string | Promise<string> };
   /** Timeout for calls without `deadlineMs`, including retries. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
   /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
@@ -65,11 +69,11 @@ export const DURATION_MAX_MS: number = 2 ** 31 - 1;
 
 const setting: Check<number> = checks.integer(1, DURATION_MAX_MS);
 
-const credentials: Check<Credentials> = (_, value) => {
+const credentials: Check<NonNullable<ClientOptions['auth']>> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
-  if (typeof user !== 'string' || typeof password !== 'string')
-    throw invalidRequest('auth is not { user, password }, two strings');
+  if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password))
+    throw invalidRequest('auth is not { user, password }, two strings; the password may also be a function');
   return { user, password };
 };
 
@@ -92,7 +96,7 @@ export interface ClientConfig {
   readonly origins: readonly string[];
   /** TLS connection options. */
   readonly security: ConnectionOptions;
-  readonly auth: Credentials | undefined;
+  readonly auth: Login | undefined;
   readonly settings: Settings;
 }
 

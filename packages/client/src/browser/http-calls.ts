@@ -15,6 +15,7 @@ import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
+import { passwordOf } from '../common/password.js';
 
 export interface HttpOptions {
   /**
@@ -22,7 +23,7 @@ export interface HttpOptions {
    * unless the retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
-  readonly auth?: { readonly user: string; readonly password: string };
+  readonly auth?: { readonly user: string; readonly password: string | (() => string | Promise<string>) };
   /** Timeout for calls without `deadlineMs`. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
 }
@@ -51,7 +52,7 @@ const CALL_TIMEOUT_MS = 10_000;
 export class HttpCalls {
   readonly #options: HttpOptions;
   readonly #closing = new AbortController();
-  #token: Promise<string> | undefined;
+  #token: Promise<string | undefined> | undefined;
   #isLoggingIn = false;
   #hasMetVoter = false;
   /** Index of the endpoint that the next call tries first. */
@@ -188,11 +189,17 @@ export class HttpCalls {
   #authenticated(): Promise<string | undefined> {
     const { auth } = this.#options;
     if (auth === undefined) return Promise.resolve(undefined);
-    const request = { name: auth.user, password: auth.password };
     if (this.#token !== undefined) return this.#token;
     this.#isLoggingIn = true;
-    this.#token = this.call(SERVICES['etcdserverpb.Auth'].Authenticate, request)
-      .then(({ token }) => token)
+    this.#token = passwordOf(auth, { deadlineMs: this.callTimeoutMs })
+      .then((password) => this.call(SERVICES['etcdserverpb.Auth'].Authenticate, { name: auth.user, password }))
+      .then(
+        ({ token }) => token,
+        (error: unknown) => {
+          if (error instanceof ClientError && error.refusal === 'AuthNotEnabled') return undefined;
+          throw error;
+        },
+      )
       .finally(() => {
         this.#isLoggingIn = false;
       });

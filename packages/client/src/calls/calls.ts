@@ -31,6 +31,7 @@ import { metadataOf } from '../transport/request-headers.js';
 import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
 import { CallAdmission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
+import { Logins } from './logins.js';
 import { type PendingCall, PendingCalls } from './pending.js';
 import { isRead, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
@@ -46,6 +47,7 @@ const TOKEN_RENEWALS_MAX = 3;
 
 const NO_OPTIONS: CallOptions = {};
 const { Range: RANGE } = SERVICES['etcdserverpb.KV'];
+const { Authenticate: AUTHENTICATE } = SERVICES['etcdserverpb.Auth'];
 const { Status: STATUS } = SERVICES['etcdserverpb.Maintenance'];
 
 interface UnaryOptions extends CallOptions {
@@ -77,10 +79,12 @@ export class Calls {
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
     this.#admission = new CallAdmission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
+    const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
+    // A login has its own deadline, because several calls may be waiting for the same token.
     this.#tokens = new Tokens(
-      auth === undefined
-        ? undefined
-        : (connection) => this.#authenticate(connection, { name: auth.user, password: auth.password }),
+      logins &&
+        ((connection) =>
+          logins.next((login) => this.#ask(connection, AUTHENTICATE, login, undefined, settings.callTimeoutMs))),
     );
   }
 
@@ -335,23 +339,12 @@ export class Calls {
       if (!(error instanceof AttemptFailure)) throw error;
       const { failure } = error;
       // The token request failed, so the call that needed the token was never sent and cannot have been applied.
-      throw new AttemptFailure({ ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' }, connection);
+      throw new AttemptFailure(
+        { ...failure, stage: failure.stage === 'answered' ? 'answered' : 'unsent' },
+        error.connection,
+      );
     }
     return connection;
-  }
-
-  /** Fetches an auth token. The request has its own deadline, because several calls may be waiting for the same token. */
-  async #authenticate(
-    connection: Connection,
-    request: { readonly name: string; readonly password: string },
-  ): Promise<Token> {
-    const method = SERVICES['etcdserverpb.Auth'].Authenticate;
-    try {
-      return (await this.#ask(connection, method, request, undefined, this.settings.callTimeoutMs)).token;
-    } catch (error) {
-      if (error instanceof AttemptFailure && refusalOf(error.failure) === 'AuthNotEnabled') return undefined;
-      throw error;
-    }
   }
 
   async #probe(connection: Connection): Promise<boolean> {

@@ -1,0 +1,22 @@
+/** The password of a client, for Node.js and for browsers. */
+import { bounded, type CallOptions, systemClock } from '@quorate/api';
+import { messageOf } from '@quorate/api/common/errors';
+import { invalidRequest } from './errors.js';
+
+export interface Login {
+  readonly user: string;
+  readonly password: string | (() => string | Promise<string>);
+}
+
+/** Returns the password for the next login. Rejects if the application's function fails, or exceeds the limits. */
+export async function passwordOf({ password }: Login, limits: CallOptions): Promise<string> {
+  if (typeof password !== 'function') return password;
+  const result: unknown = await bounded(systemClock, limits, 'rejected', async () => await password()).catch(
+    (error: unknown) => {
+      throw invalidRequest(`auth.password() has failed: ${messageOf(error)}`, error);
+    },
+  );
+  // The message omits the value, which may contain a password.
+  if (typeof result !== 'string') throw invalidRequest(`auth.password() must return a string, not ${typeof result}`);
+  return result;
+}
