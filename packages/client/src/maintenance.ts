@@ -5,6 +5,7 @@ import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
+import { reopening } from './calls/reopening.js';
 import { ClientError } from './common/errors.js';
 import { bufferOf } from './common/results.js';
 
@@ -161,11 +162,27 @@ function alarmOf(given: unknown): MemberAlarm {
 }
 
 async function* readSnapshot(calls: Calls, options: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
-  const stream = await calls.stream(METHODS.Snapshot, options);
-  await stream.send({});
-  stream.end();
-  for await (const { blob, remainingBytes } of stream) {
-    if (blob.length > 0) yield { bytes: bufferOf(blob), remainingBytes };
+  const { stream, first } = await reopening(
+    calls,
+    options,
+    ({ refusal }) => refusal === 'RateLimited',
+    async (deadlineMs) => {
+      const opened = await calls.stream(
+        METHODS.Snapshot,
+        options.deadlineMs === undefined ? options : { ...options, deadlineMs },
+      );
+      await opened.send({});
+      opened.end();
+      return { stream: opened, first: await opened.next() };
+    },
+  );
+  try {
+    for (let next = first; next.done !== true; next = await stream.next()) {
+      const { blob, remainingBytes } = next.value;
+      if (blob.length > 0) yield { bytes: bufferOf(blob), remainingBytes };
+    }
+  } finally {
+    await stream.return();
   }
 }
 

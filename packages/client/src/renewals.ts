@@ -6,10 +6,9 @@ import { systemClock } from '@quorate/api';
 import { GRPC_CODES, type LeaseKeepAliveRequest, type LeaseKeepAliveResponse, SERVICES } from '@quorate/proto';
 import type { CallOptions } from './arguments/options.js';
 import type { Calls } from './calls/calls.js';
+import { reopening } from './calls/reopening.js';
 import type { ClientStream } from './calls/stream.js';
 import { ClientError, isPassing } from './common/errors.js';
-import { pause } from './transport/backoff.js';
-import { Cancellation } from './transport/cancellation.js';
 import { leave } from './transport/grpc-call.js';
 
 const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
@@ -69,20 +68,9 @@ export class Renewals {
 
   /** Renews a lease on a stream of its own, because the options may name another endpoint. Retries until the deadline. */
   async once(id: bigint, options: CallOptions): Promise<number> {
-    const endMs = performance.now() + (options.deadlineMs ?? this.#calls.settings.callTimeoutMs);
-    const cancellation = new Cancellation(this.#calls.closing, options.signal);
-    const backoff = this.#calls.backoff();
-    for (;;) {
-      try {
-        return await this.#attempt(id, { ...options, deadlineMs: endMs - performance.now() });
-      } catch (error) {
-        if (!(error instanceof ClientError) || !isPassing(error)) throw error;
-        const pauseMs = backoff.nextMs(false);
-        if (pauseMs >= endMs - performance.now()) throw error;
-        await pause(pauseMs, cancellation);
-        if (cancellation.isCanceled) throw error;
-      }
-    }
+    return await reopening(this.#calls, options, isPassing, (deadlineMs) =>
+      this.#attempt(id, { ...options, deadlineMs }),
+    );
   }
 
   async #attempt(id: bigint, options: CallOptions): Promise<number> {

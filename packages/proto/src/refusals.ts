@@ -10,7 +10,7 @@ export const REFUSAL_TRAILER = 'quorate-refusal';
 export interface Refusal {
   /** Whether the request was applied: `rejected` and `invalid` promise that it was not. */
   readonly outcome: 'rejected' | 'invalid' | 'unknown';
-  /** When the same request may succeed. A client waits for `soon` by itself, and reports `later` to its caller. */
+  /** When the same request may succeed. A client waits for `soon` by itself, and for `later` if the server says how long. */
   readonly passes: 'soon' | 'later' | 'never';
   /** Whether another member may help. */
   readonly isLocal: boolean;
@@ -140,4 +140,9 @@ export const REFUSALS: Readonly<Record<RefusalCode, Refusal>> = {
 /** Returns whether a new auth token may fix the error. */
 export function needsNewToken(code: RefusalCode | undefined): boolean {
   return code === 'InvalidAuthToken' || code === 'AuthOldRevision' || code === 'UserEmpty';
+}
+
+/** Returns the milliseconds that a `retry-after` header asks for. Members send whole seconds, and at least one. */
+export function retryAfterMsOf(header: string | null | undefined): number | undefined {
+  return /^[1-9]\d{0,4}$/.test(header ?? '') ? Number(header) * 1000 : undefined;
 }

@@ -265,7 +265,8 @@ export class Kv {
         page = await this.#read(range, { ...options, after, revision, limit });
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
-        if (limit === 1 || !(error instanceof StoreError) || error.code !== 'busy') throw withCaller(error);
+        const mayBeTooLarge = error instanceof StoreError && error.code === 'busy' && error.refusal !== 'RateLimited';
+        if (limit === 1 || !mayBeTooLarge) throw withCaller(error);
         limit = Math.ceil(limit / 8);
         continue;
       }

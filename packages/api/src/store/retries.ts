@@ -27,7 +27,10 @@ export function isMemberUnfit(failure: CallFailure, { expectsVoter }: CallFacts)
 
 /** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */
 function mayRepeat(failure: CallFailure, call: CallFacts): boolean {
-  const mayPass = REFUSALS[refusalOf(failure)].passes === 'soon' || isMemberUnfit(failure, call);
+  const mayPass =
+    REFUSALS[refusalOf(failure)].passes === 'soon' ||
+    failure.retryAfterMs !== undefined ||
+    isMemberUnfit(failure, call);
   return mayPass && outcomeOf(failure, call.isRepeatable) === 'rejected';
 }
 

@@ -26,21 +26,28 @@ export interface MemberRequest {
   readonly triesNext?: (status: number) => boolean;
 }
 
-/** Asks one member. Rejects with a RequestFailure. */
+/** Asks one member, and waits for its rate limit until the timeout. Rejects with a RequestFailure. */
 export async function ask(
   { addresses, tls, credentials, timeoutMs }: Reach,
   address: string,
   call: MemberRequest,
 ): Promise<ClientResponse> {
-  return await send({
+  const endMs = performance.now() + timeoutMs;
+  const sent = {
     ...call,
     address,
     // Only the user may name a socket. Other addresses come from a member's response.
     socketPath: addresses.includes(address) ? socketPathIn(address) : undefined,
-    timeoutMs,
     security: await callSecurity(tls),
     headers: loginHeaders(credentials),
-  });
+  };
+  for (let leftMs = timeoutMs; ; ) {
+    const response = await send({ ...sent, timeoutMs: leftMs });
+    const { retryAfterMs = Infinity } = response;
+    leftMs = Math.floor(endMs - performance.now() - retryAfterMs);
+    if (leftMs <= 0 || call.signal?.aborted === true) return response;
+    await delay(retryAfterMs);
+  }
 }
 
 /**

@@ -1,6 +1,7 @@
 /** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
 
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
+import { pause } from '@quorate/api/common/clock';
 import { messageOf } from '@quorate/api/common/errors';
 import {
   type AnyMethod,
@@ -43,11 +44,15 @@ interface Exchange {
   readonly body: string;
   readonly isQuestion: boolean;
   readonly signal: AbortSignal;
+  /** Time until which the call waits for a rate limit, by the system clock. */
+  readonly endMs: number;
   /** Index of the endpoint used by the latest attempt. */
   position?: number;
 }
 
 const CALL_TIMEOUT_MS = 10_000;
+/** Pause at a rate limit. A member never asks for more, and a page of another origin cannot read `retry-after`. */
+const RATE_LIMIT_MS = 1_000;
 
 export class HttpCalls {
   readonly #options: HttpOptions;
@@ -78,7 +83,13 @@ export class HttpCalls {
     const isQuestion = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
     const ended = new AbortController();
-    const exchange = { method, body: JSON.stringify(method.request.toJson(request)), isQuestion, signal: ended.signal };
+    const exchange = {
+      method,
+      body: JSON.stringify(method.request.toJson(request)),
+      isQuestion,
+      signal: ended.signal,
+      endMs: systemClock.nowMs() + deadlineMs,
+    };
     try {
       return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', () =>
         this.#send(exchange, async (response) => {
@@ -105,7 +116,7 @@ export class HttpCalls {
     signal: AbortSignal,
   ): AsyncGenerator<Response, void, undefined> {
     const body = requests.map((request) => JSON.stringify(method.request.toJson(request))).join('\n');
-    const exchange = { method, body, isQuestion: true, signal };
+    const exchange = { method, body, isQuestion: true, signal, endMs: 0 };
     const limits = { deadlineMs: this.callTimeoutMs, signal };
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
@@ -163,7 +174,11 @@ export class HttpCalls {
         }
         failures += 1;
         const mayRepeat = error instanceof ClientError && error.outcome === 'rejected' && error.kind === 'unavailable';
-        if (!mayRepeat || exchange.signal.aborted || failures === endpoints.length) throw error;
+        if (!mayRepeat || exchange.signal.aborted) throw error;
+        if (failures % endpoints.length === 0) {
+          if (error.refusal !== 'RateLimited' || systemClock.nowMs() + RATE_LIMIT_MS >= exchange.endMs) throw error;
+          await pause(systemClock, RATE_LIMIT_MS, exchange.signal);
+        }
         this.#failOver(exchange, error);
         exchange.position = (exchange.position + 1) % endpoints.length;
       }

@@ -313,7 +313,10 @@ export class Calls {
     // The refusal of a ticket is no news for the caller, so it does not become the call's last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
     call.backoff ??= this.backoff();
-    const pauseMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
+    const backoffMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
+    // `retry-after` is rounded up, so a write in doubt tries sooner rather than leave its outcome unknown.
+    const askedMs = moved === undefined && facts.write?.isInDoubt !== true ? failure.retryAfterMs : undefined;
+    const pauseMs = askedMs ?? backoffMs;
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
     return call.pause(pauseMs, clientFailure, moved);
   }

@@ -1,14 +1,14 @@
 /** Decodes the headers and trailers of one connection's responses. A cache avoids decoding identical blocks twice. */
 import { BlockCache, HpackDecoder } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
-import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
+import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { FINAL_TRAILER } from '@quorate/proto/tickets';
 import { type CallFailure, oversizeOf } from '../common/errors.js';
 
 /** Limit on a response's header block, both encoded and decoded. */
 export const HEADER_BYTES_MAX: number = 1024 * 1024;
 
-export type CallStatus = Pick<CallFailure, 'grpcCode' | 'message' | 'refusal' | 'isFinal'>;
+export type CallStatus = Pick<CallFailure, 'grpcCode' | 'message' | 'refusal' | 'isFinal' | 'retryAfterMs'>;
 
 /** The content of a header block. */
 export interface ResponseHead {
@@ -65,7 +65,7 @@ function headOf(fields: readonly string[]): ResponseHead {
   let isGrpc = false;
   let code: string | undefined;
   let message = '';
-  const own: { isFinal?: true; refusal?: string } = {};
+  const own: { isFinal?: true; refusal?: string; retryAfterMs?: number | undefined } = {};
   for (let at = 0; at < fields.length; at += 2) {
     const name = fields[at];
     const value = fields[at + 1] as string;
@@ -75,6 +75,7 @@ function headOf(fields: readonly string[]): ResponseHead {
     else if (name === 'grpc-message') message = value;
     else if (name === FINAL_TRAILER) own.isFinal = true;
     else if (name === REFUSAL_TRAILER) own.refusal = value;
+    else if (name === 'retry-after') own.retryAfterMs = retryAfterMsOf(value);
   }
   if (code === undefined) return { httpStatus, isGrpc, status: undefined };
   const grpcCode = /^\d{1,9}$/.test(code) ? Number(code) : GRPC_CODES.UNKNOWN;

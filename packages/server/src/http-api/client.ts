@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
+import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { asciiHost } from '@quorate/replica/machine';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import onDemand from '../common/on-demand.cjs';
@@ -33,6 +33,8 @@ export interface ClientResponse {
   readonly body: string;
   /** The code of an error of the JSON gateway. */
   readonly refusal?: string;
+  /** The milliseconds that a response with status 429 asks the caller to wait. */
+  readonly retryAfterMs?: number | undefined;
 }
 
 export type FailureKind =
@@ -119,7 +121,8 @@ function sendOnce(request: ClientRequest): Promise<ClientResponse> {
         incoming.once('error', fail);
         incoming.once('end', () => {
           const refusal = incoming.headers[REFUSAL_TRAILER];
-          const answer = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString() };
+          const wait = incoming.statusCode === 429 && { retryAfterMs: retryAfterMsOf(incoming.headers['retry-after']) };
+          const answer = { status: incoming.statusCode ?? 0, body: Buffer.concat(chunks).toString(), ...wait };
           if (answer.status === 400 && answer.body.trim() === HTTPS_ONLY_TEXT) {
             reject(new RequestFailure('unreachable', `${address}: ${NEEDS_TLS}`, { isTlsMismatch: true }));
           } else resolve(typeof refusal === 'string' ? { ...answer, refusal } : answer);

@@ -1,0 +1,29 @@
+/** Repeats the start of a stream. A stream reports a refusal only when it is read, so Calls cannot repeat it like a call. */
+import type { CallOptions } from '../arguments/options.js';
+import { ClientError } from '../common/errors.js';
+import { pause } from '../transport/backoff.js';
+import { Cancellation } from '../transport/cancellation.js';
+import type { Calls } from './calls.js';
+
+/** Repeats `attempt` until the deadline, after an outdated token and after each error that `mayPass` accepts. */
+export async function reopening<Result>(
+  calls: Calls,
+  options: CallOptions,
+  mayPass: (error: ClientError) => boolean,
+  attempt: (leftMs: number) => Promise<Result>,
+): Promise<Result> {
+  const endMs = performance.now() + (options.deadlineMs ?? calls.settings.callTimeoutMs);
+  const cancellation = new Cancellation(calls.closing, options.signal);
+  const backoff = calls.backoff();
+  for (;;) {
+    try {
+      return await attempt(endMs - performance.now());
+    } catch (error) {
+      if (!(error instanceof ClientError) || !(mayPass(error) || calls.renewsToken(error))) throw error;
+      const pauseMs = backoff.nextMs(false);
+      if (pauseMs >= endMs - performance.now()) throw error;
+      await pause(pauseMs, cancellation);
+      if (cancellation.isCanceled) throw error;
+    }
+  }
+}
