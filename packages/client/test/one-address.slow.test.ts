@@ -2,13 +2,14 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { once } from 'node:events';
-import { type AddressInfo, connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, Socket } from 'node:net';
 import { pipeline } from 'node:stream';
 import { describe, type TestContext, test } from 'node:test';
 import { rotatingLookup } from '@quorate/api/node/lookups';
 import { GRPC_CODES } from '@quorate/proto';
-import { waitUntil } from '@quorate/testkit';
+import { freePorts, waitUntil } from '@quorate/testkit';
 import { Client } from '../src/index.js';
+import { searchOnce } from '../src/search.js';
 import { failure } from './failure.js';
 import { answeringServer, Refusal } from './fake-server.js';
 import { Link } from './link.js';
@@ -104,4 +105,20 @@ test("each dial begins with another of a name's addresses", (t) => {
   const orders: unknown[] = [];
   for (const dials of [0, 1, 2]) rotatingLookup(dials)('many.invalid', { all: true }, (_, found) => orders.push(found));
   assert.deepEqual(orders, [all, [all[1], all[0], all[2]], all]);
+});
+
+test("a failed dial gives the reason for each of a name's addresses, and the next one is more patient", async (t) => {
+  const all = [
+    { address: '127.0.0.1', family: 4 },
+    { address: '::1', family: 6 },
+  ];
+  const client = new Client({ endpoints: [`two.invalid:${(await freePorts(1))[0]}`], connectTimeoutMs: 60_000 });
+  t.after(() => client.close());
+  t.mock.method(dns, 'lookup', (_: string, __: object, done: (error: null, found: object) => void) =>
+    setImmediate(done, null, all),
+  );
+  const dials = t.mock.method(Socket.prototype, 'connect');
+  for (const _ of [0, 1]) await assert.rejects(searchOnce(client), /connect E\w+ 127\.0\.0\.1:\d+, connect E\w+ ::1/);
+  const isPatient = dials.mock.calls.map((call) => JSON.stringify(call.arguments).includes('AttemptTimeout":30000'));
+  assert.deepEqual(isPatient, [false, true]);
 });

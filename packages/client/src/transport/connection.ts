@@ -22,7 +22,7 @@ import {
 } from '@quorate/grpc/wire';
 import type { Settings } from '../arguments/client-options.js';
 import type { Security } from '../arguments/tls-options.js';
-import { certificateRefusal, dial, earlyClose, explained, otherProtocol } from './dial.js';
+import { certificateRefusal, type DialPlan, dial, earlyClose, explained, otherProtocol } from './dial.js';
 import { type CallOwner, type Carrier, GrpcCall, type GrpcRequest, STREAM_WINDOW_BYTES } from './grpc-call.js';
 import { Heartbeat, type HeartbeatOwner } from './heartbeat.js';
 import { afterListening, afterPolling, realTimers } from './patience.js';
@@ -110,10 +110,9 @@ export class Connection implements Carrier {
   #problem: Error;
   #onReady: () => void = () => undefined;
 
-  /** `dials` is the number of earlier connections to this origin. */
-  constructor(origin: string, dials: number, owner: ConnectionOwner, onSilence?: () => void) {
+  constructor(origin: string, plan: DialPlan, owner: ConnectionOwner, onSilence?: () => void) {
     const { settings, security } = owner;
-    const { socket, isSecure, authority } = dial(origin, security, dials);
+    const { socket, isSecure, authority } = dial(origin, security, plan);
     this.origin = origin;
     this.#owner = owner;
     this.#onSilence = onSilence;

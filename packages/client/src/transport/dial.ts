@@ -15,13 +15,24 @@ export interface Dialed {
   readonly authority: string;
 }
 
-/** `dials` is the number of earlier connections to this origin. */
-export function dial(origin: string, security: Security, dials: number): Dialed {
+export interface DialPlan {
+  /** Number of earlier connections to the origin. */
+  readonly dials: number;
+  /** Milliseconds for each of a name's addresses but the last. Default: that of Node.js. */
+  readonly addressMs: number | undefined;
+}
+
+export function dial(origin: string, security: Security, { dials, addressMs }: DialPlan): Dialed {
   const path = socketPathOf(origin);
   if (path !== undefined) return { socket: connectPlainly({ path }), isSecure: false, authority: 'localhost' };
   const [, scheme, bracketed, plain = '', port = ''] = /^(https?):\/\/(?:\[(.*)\]|(.*)):(\d+)$/.exec(origin) ?? [];
   const isSecure = scheme === 'https';
-  const address = { host: bracketed ?? plain, port: Number(port), lookup: rotatingLookup(dials) };
+  const address = {
+    host: bracketed ?? plain,
+    port: Number(port),
+    lookup: rotatingLookup(dials),
+    autoSelectFamilyAttemptTimeout: addressMs,
+  };
   // SNI allows only host names, not IP addresses.
   const sni = isIP(address.host) === 0 ? { servername: address.host } : {};
   const socket = isSecure

@@ -25,6 +25,8 @@ export class Endpoint {
   readonly #dialed = new Set<Connection>();
   #opening: Promise<Connection> | undefined;
   #dials = 0;
+  /** Number of dials since one has succeeded. */
+  #vainDials = 0;
   #redials = 0;
   #redialDueMs = 0;
   #isClosed = false;
@@ -101,13 +103,16 @@ export class Endpoint {
 
   async #dial(): Promise<Connection> {
     if (this.#isClosed) throw new Error('the client is closed');
-    const connection = new Connection(this.origin, this.#dials++, this.#owner, this.#onSilence);
+    // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a more patient second dial.
+    const addressMs = this.#vainDials++ % 2 === 1 ? Math.ceil(this.#owner.settings.connectTimeoutMs / 2) : undefined;
+    const connection = new Connection(this.origin, { dials: this.#dials++, addressMs }, this.#owner, this.#onSilence);
     this.#dialed.add(connection);
     void connection.closed.then(() => {
       this.#dialed.delete(connection);
       this.#used.delete(connection);
     });
     await connection.ready;
+    this.#vainDials = 0;
     return connection;
   }
 

@@ -2,6 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
+import { messageOf } from '@quorate/api/common/errors';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { asciiHost } from '@quorate/replica/machine';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
@@ -162,7 +163,7 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
   }
   const isLate = error.name === 'AbortError' || error.name === 'TimeoutError';
   const isCutOff = connected && isSecure && code === 'ECONNRESET';
-  const reason = isLate ? 'no response in time' : isCutOff ? CUT_OFF : (TLS_REASONS.get(code) ?? error.message);
+  const reason = isLate ? 'no response in time' : isCutOff ? CUT_OFF : (TLS_REASONS.get(code) ?? messageOf(error));
   // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of certificates have underscores.
   const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));
   return new RequestFailure(connected ? 'lost' : 'unreachable', `${address}: ${reason}`, {
