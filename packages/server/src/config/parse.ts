@@ -12,6 +12,7 @@ import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
 import {
+  BLANK,
   isHashWord,
   looksUnexpanded,
   PLACEHOLDER,
@@ -143,8 +144,10 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
 /** Reports a secret that looks like a placeholder, and returns whether no new secret may be made of it. */
 function isUnexpanded(name: string, found: Found, { errors, warnings }: Problems): boolean {
   const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
-  if (!matches(REFERENCE) && !matches(PLACEHOLDER)) return false;
   const place = `${name} (${placeOf(found)})`;
+  if (matches(BLANK))
+    warnings.push(`${place}: the value looks like a placeholder in angle brackets, and that text is the secret`);
+  if (!matches(REFERENCE) && !matches(PLACEHOLDER)) return false;
   if (matches(REFERENCE)) errors.push(`${place}: ${UNREPLACED}`);
   else if (found.isWholeFile === true)
     warnings.push(`${place}: the file holds what looks like a placeholder, and that text is the secret`);

@@ -58,6 +58,8 @@ export const REFERENCE: RegExp = /^["']?\$(?:\{[A-Za-z_]\w*(?::?[-?].*)?\}|\([A-
 /** A command or any other placeholder. A running cluster may have such a secret, so the text is refused only where it would create one. */
 export const PLACEHOLDER: RegExp =
   /^["']?(?:\$\(.+\)|`.+`|\$\{.+\}|\{\{.+\}\}|\$[A-Z][A-Z\d]*_[A-Z\d_]+|\$[a-z][a-z\d]*(?:_[a-z]+)+|%[A-Z]\w*_\w+%)["']?$/;
+/** A manual's blank, such as `<your-password>`. Released setups bootstrap with such a secret, so it only causes a warning. */
+export const BLANK: RegExp = /^["']?<[A-Za-z][\w .-]*>["']?$/;
 
 export function looksUnexpanded(name: string): string {
   return `the value looks like a command or a placeholder that nothing has expanded: give the secret itself, or use ${name}_FILE if you mean this text`;

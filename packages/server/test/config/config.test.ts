@@ -97,6 +97,12 @@ test('what a failed template leaves of a protecting setting is named', () => {
   }
 });
 
+test('a secret in angle brackets works, with a warning that does not show it', () => {
+  const result = parseWith({ QUORATE_ROOT_PASSWORD: '<your-password>' });
+  assert.ok(result.ok && result.config.unexpanded === undefined);
+  assert.match(result.warnings.join(), /^QUORATE_ROOT_PASSWORD [^<]*placeholder[^<]*$/);
+});
+
 test('a join token that begins with # never counts as not set', () => {
   const token = '#sixteen-characters';
   assert.equal(accepted({ env: { QUORATE_JOIN_TOKEN: token } }).joinToken, token);
