@@ -3,6 +3,7 @@ import type { Applicant, Ask } from '@quorate/api/store/backend';
 import { SERVICES } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Calls } from './calls/calls.js';
+import { explainDenial } from './common/denials.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { leave } from './transport/grpc-call.js';
 
@@ -20,6 +21,7 @@ export async function dispatchOver(calls: Calls, worker: Applicant, signal: Abor
     if (!(error instanceof ClientError)) throw error;
     // A client with a certificate has no token to renew, and only needs a new stream.
     const isOutdated = calls.renewsToken(error) || error.refusal === 'InvalidAuthToken';
-    if (!isPassing(error) && REFUSALS[error.refusal].passes !== 'later' && !isOutdated) throw error;
+    if (isPassing(error) || REFUSALS[error.refusal].passes === 'later' || isOutdated) return;
+    throw explainDenial(error, calls.user, { key: Buffer.from(`${queue}/`), rangeEnd: Buffer.from(`${queue}0`) });
   }
 }

@@ -24,6 +24,7 @@ import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { ClusterGuard } from './common/cluster-guard.js';
+import { explainDenial } from './common/denials.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
 import { pause } from './transport/backoff.js';
@@ -115,7 +116,8 @@ export class WatchStreams {
         }
       } catch (error) {
         if (cancellation.isCanceled) return;
-        if (!(error instanceof ClientError) || !this.#goesOnAfter(error, wasCreated)) throw error;
+        if (!(error instanceof ClientError) || !this.#goesOnAfter(error, wasCreated))
+          throw explainDenial(error, this.#calls.user, this.#range);
       } finally {
         stream?.cancel();
       }

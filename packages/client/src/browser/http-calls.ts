@@ -15,6 +15,7 @@ import {
 import type { ErrorStatus } from '@quorate/proto/refusal-texts';
 import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
+import { explainDenial } from '../common/denials.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
 import { passwordOf } from '../common/password.js';
 
@@ -100,7 +101,7 @@ export class HttpCalls {
       );
     } catch (error) {
       this.#failOver(exchange, error);
-      throw error;
+      throw explainDenial(error, this.#options.auth?.user, request as object);
     } finally {
       ended.abort();
     }

@@ -21,6 +21,7 @@ import { refusalOf } from '@quorate/proto/refusal-texts';
 import { TICKET_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
 import type { CallOptions } from '../arguments/options.js';
+import { explainDenial } from '../common/denials.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
 import { Backoff } from '../transport/backoff.js';
 import type { Connection, LeaseClock } from '../transport/connection.js';
@@ -61,6 +62,8 @@ interface StreamOptions extends CallOptions {
 
 export class Calls {
   readonly settings: Settings;
+  /** The user of the `auth` option. */
+  readonly user: string | undefined;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
   hasMetVoter = false;
@@ -76,6 +79,7 @@ export class Calls {
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
+    this.user = auth?.user;
     this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
     this.#admission = new CallAdmission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
@@ -150,7 +154,8 @@ export class Calls {
         }
       }
     } catch (error) {
-      throw write?.isRecognised === true ? numbered(error) : error;
+      const explained = explainDenial(error, this.user, request as object);
+      throw write?.isRecognised === true ? numbered(explained) : explained;
     } finally {
       write?.end();
       this.#pending.delete(call);

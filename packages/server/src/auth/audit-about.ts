@@ -8,7 +8,8 @@
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { clipped } from '@quorate/api/common/records';
-import type { TxnResponse } from '@quorate/proto';
+import type { TxnRequest, TxnResponse } from '@quorate/proto';
+import { partsOf } from '@quorate/proto/txn-parts';
 
 /** Request fields that are safe to log. */
 const ABOUT: ReadonlySet<string> = new Set([
@@ -20,6 +21,7 @@ const ABOUT: ReadonlySet<string> = new Set([
   'TTL',
   'ttlMs',
   'name',
+  'queue',
   'user',
   'role',
   'perm',
@@ -47,6 +49,8 @@ export const TEXT_MAX = 1024;
 const BRIEF_MAX = 2048;
 /** So many operations take more than BRIEF_MAX characters. */
 const BRIEF_ITEMS_MAX = 128;
+/** Number of a transaction's reads that are kept for a denial. Every audited transaction pays for their copies. */
+const READS_MAX = 16;
 /** Most control characters of a key that is logged as text. JSON takes six characters for each. */
 const CONTROLS_MAX = 16;
 
@@ -58,6 +62,13 @@ export function fieldsOf(request: unknown): AuditFields | undefined {
   return partOf(request) as AuditFields | undefined;
 }
 
+/** Returns the first keys that a transaction compares or reads. Only the line of a denial names them. */
+export function readsOf(request: TxnRequest): readonly unknown[] {
+  const reads: unknown[] = [];
+  for (const part of partsOf(request)) if (part.isRead && reads.push(partOf(part)) === READS_MAX) break;
+  return reads;
+}
+
 /** Describes a call in full. With the `response` of a transaction, the branches that did not run are left out. */
 export function aboutOf(fields: AuditFields | undefined, response?: TxnResponse): object | undefined {
   return withoutGaps(response === undefined ? fields : branchesRun(fields, response)) as object | undefined;
@@ -65,7 +76,7 @@ export function aboutOf(fields: AuditFields | undefined, response?: TxnResponse)
 
 /** Describes a call that changed nothing. */
 export function brieflyAbout(fields: AuditFields | undefined): object | undefined {
-  if (fields?.['truncated'] !== undefined) return fields;
+  if (fields?.['truncated'] !== undefined) return { truncated: fields['truncated'] };
   const about = aboutOf(startOf(fields) as AuditFields | undefined);
   const text = JSON.stringify(about ?? {});
   return text.length <= BRIEF_MAX ? about : { truncated: clipped(text, BRIEF_MAX) };

@@ -2,12 +2,21 @@
 import {
   GRPC_CODES,
   type MemberAddResponse,
+  type TxnRequest,
   type TxnResponse,
   type WatchRequest,
   type WatchResponse,
 } from '@quorate/proto';
 import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
-import { type AuditFields, aboutOf, brieflyAbout, fieldsOf, startOf, TEXT_MAX } from '../../auth/audit-about.js';
+import {
+  type AuditFields,
+  aboutOf,
+  brieflyAbout,
+  fieldsOf,
+  readsOf,
+  startOf,
+  TEXT_MAX,
+} from '../../auth/audit-about.js';
 import type { Callers } from '../../auth/callers.js';
 import { INTERNAL } from '../common/errors.js';
 import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
@@ -130,6 +139,7 @@ function auditedUnary(
       // A caller without a login gets a brief line, unless its password proves right.
       let isWhole = isAdmitted();
       let fields = fieldsOf(isWhole ? request : startOf(request));
+      const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
       // The fields of a transaction are its writes.
       const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
       const line = new Reservation({
@@ -179,7 +189,11 @@ function auditedUnary(
           if (!isRead() || isDenied) {
             const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
             const describe = isRefusal ? brieflyAbout : aboutOf;
-            record(failure.message, { about: hidesName ? undefined : describe(fields) }, isRefusal);
+            record(
+              failure.message,
+              { about: hidesName ? undefined : describe(isDenied ? { ...fields, reads } : fields) },
+              isRefusal,
+            );
           }
           reply.fail(failure);
         },

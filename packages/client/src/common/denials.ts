@@ -1,0 +1,37 @@
+/** Adds the user and the keys to a denial. A server cannot, because etcd's clients recognise the error by its exact text. */
+import { textOf } from '@quorate/api/arguments/values';
+import { partsOf, type TxnPart } from '@quorate/proto/txn-parts';
+import { ClientError } from './errors.js';
+
+const KEYS_MAX = 5;
+const KEY_BYTES_MAX = 100;
+
+/** Returns `error`, with a longer message if it is a denial. `request` is any message of etcd's API. */
+export function explainDenial(error: unknown, user: string | undefined, request: object): unknown {
+  if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied') return error;
+  const keys = [...new Set([request, ...partsOf(request)].flatMap(keysOf))];
+  const facts = [...(user === undefined ? [] : [`user ${JSON.stringify(user)}`]), ...keys.slice(0, KEYS_MAX)];
+  if (keys.length > KEYS_MAX) facts.push(`and ${keys.length - KEYS_MAX} more`);
+  if (facts.length === 0) return error;
+  const message = `${error.message} (${facts.join(', ')})`;
+  // The error is changed in place, because only its own stack reaches the caller's code.
+  return Object.assign(error, { message, stack: error.stack?.replace(error.message, () => message) });
+}
+
+function keysOf({ key, rangeEnd }: Partial<TxnPart>): readonly string[] {
+  if (key === undefined) return [];
+  if (rangeEnd === undefined || rangeEnd.length === 0) return [`key ${quoted(key)}`];
+  if (isUnbounded(rangeEnd)) return [isUnbounded(key) ? 'every key' : `keys from ${quoted(key)}`];
+  const last = key.length - 1;
+  const isPrefix =
+    key.length === rangeEnd.length && key.every((byte, at) => rangeEnd[at] === byte + Number(at === last));
+  return [isPrefix ? `prefix ${quoted(key)}` : `keys from ${quoted(key)} to ${quoted(rangeEnd)}`];
+}
+
+function isUnbounded(bound: Uint8Array): boolean {
+  return bound.length === 1 && bound[0] === 0;
+}
+
+function quoted(key: Uint8Array): string {
+  return JSON.stringify(textOf(key.subarray(0, KEY_BYTES_MAX))) + (key.length > KEY_BYTES_MAX ? '...' : '');
+}
