@@ -31,6 +31,9 @@ import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 import { type GrpcCall, leave } from './transport/grpc-call.js';
 
+/** Time within which a watch that resumes at another member has met no outage. No cluster is emptied and refilled that fast. */
+const FAILOVER_MS = 1_000;
+
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
   /** Whether to fail over to another member when the connected member has no leader. Default: true. */
@@ -87,6 +90,10 @@ export class WatchStreams {
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #cluster = new ClusterGuard();
+  /** The member that has served the watch last. */
+  #memberId: bigint | undefined;
+  /** Time at which that member's stream ended, in milliseconds of performance.now(). */
+  #lostMs = -Infinity;
 
   constructor(calls: Calls, range: KeyRange, settings: WatchSettings) {
     this.#calls = calls;
@@ -121,6 +128,8 @@ export class WatchStreams {
       } finally {
         stream?.cancel();
       }
+      if (wasCreated) this.#lostMs = performance.now();
+      this.#settings.onDoubt?.(true);
       this.resumptions += 1;
       await pause(backoff.nextMs(stream === undefined), cancellation);
     }
@@ -165,6 +174,7 @@ export class WatchStreams {
         if (rewind === 'unknown') return;
         if (rewind !== undefined) throw rewind;
         this.#calls.hasMetVoter = true;
+        this.#arriveAt(header?.memberId);
         if (this.#nextRevision === 0) this.#nextRevision = revision + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
@@ -181,6 +191,11 @@ export class WatchStreams {
       this.#nextRevision = upTo + 1;
       yield { revision: upTo, events: eventsOf(complete) };
     }
+  }
+
+  #arriveAt(memberId: bigint | undefined): void {
+    if (memberId !== this.#memberId && performance.now() - this.#lostMs < FAILOVER_MS) this.#settings.onDoubt?.(false);
+    this.#memberId = memberId;
   }
 
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
-import { Client } from '../src/index.js';
+import { Client, ClientStore } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { answeringServer } from './fake-server.js';
 import { Link } from './link.js';
@@ -156,3 +156,25 @@ for (const [name, storeRevision] of [
     else assert.equal((await batches.next()).value?.revision, 200);
   });
 }
+
+test('a cache notices other values at the same revisions after an outage, and current() waits for that', async (t) => {
+  let value = 'old';
+  let [watches, reads] = [0, 0];
+  const server = await answeringServer(async (method) => {
+    if (method === 'Watch') watches += 1;
+    else reads += 1;
+    if (method === 'Watch' && value === 'new') await waitUntil(() => reads > 1, 'current() has asked');
+    const kvs = [{ key: Buffer.from('routes/a'), value: Buffer.from(value), modRevision: 2 }];
+    return { header: { clusterId: 1n, memberId: 1n, revision: 2 }, created: true, kvs, count: 1 };
+  });
+  const link = await Link.to(server.endpoint);
+  const store = new ClientStore(new Client({ endpoints: [link.endpoint] }));
+  t.after(() => Promise.all([store.close(), link.close(), server.stop()]));
+  const routes = await store.cache({ prefix: 'routes/' });
+  await waitUntil(() => watches === 1, 'the cache watches');
+  value = 'new';
+  link.cut();
+  await waitUntil(() => watches === 2, 'the watch reconnects');
+  await routes.current();
+  assert.equal(String(routes.get('a')), 'new');
+});

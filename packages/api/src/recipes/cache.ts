@@ -45,6 +45,8 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #keys = 0;
   /** Number of times that all keys were read. */
   #reads = 0;
+  /** True from the start of an outage until the keys have been compared with the store's. */
+  #isInDoubt = false;
   #problem: unknown;
 
   private constructor(store: BasicStore, prefix: Uint8Array, codec: Codec<never, Value>) {
@@ -141,7 +143,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
       this.#revision >= revision || (this.#revision >= lastPut && this.#keys === count && this.#revision > 0);
     // Revisions go back only in a restore, after which the cache must read all keys again.
     const isFromFormerCluster = (): boolean => knownRevision > revision && this.#reads === reads;
-    while (isFromFormerCluster() || !isCurrent()) {
+    while (this.#isInDoubt || isFromFormerCluster() || !isCurrent()) {
       if (this.#closed.signal.aborted) throw this.#ended();
       if (call.signal?.aborted === true) throw cancelled(call.signal);
       await new Promise<void>((resolve) => {
@@ -189,9 +191,13 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
 
   /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
   async *#changes(signal: AbortSignal): AsyncGenerator<FollowedChange, void, undefined> {
+    const onDoubt = (isInDoubt: boolean): void => {
+      this.#isInDoubt = isInDoubt;
+      this.#wake();
+    };
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
-        yield* follow(this.#store, { prefix: this.#prefix }, { signal });
+        yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt });
         return;
       } catch (error) {
         if (this.#reads === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;

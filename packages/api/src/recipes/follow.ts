@@ -1,15 +1,17 @@
 /**
  * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
  *
- * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again.
+ * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again. After an outage, it
+ * compares them: a server without a volume starts empty under its old cluster id, and a script may refill it up to the old revision.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
 import { idOf, octets } from '../common/octets.js';
 import { linked } from '../common/signals.js';
-import type { KeyValue, WatchEvent } from '../store/backend.js';
+import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
+import { StoreWatch } from '../store/watches.js';
 import { isGap, persist } from './retry.js';
 
 /** Key-value pairs, indexed by idOf(key). */
@@ -41,6 +43,8 @@ export interface FollowOptions {
   readonly revision?: number;
   /** Whether to yield only the keys, without their values. Default: false. */
   readonly keysOnly?: boolean;
+  /** Called with true when an outage begins, and with false once the yielded state is known to be the store's. */
+  readonly onDoubt?: (isInDoubt: boolean) => void;
 }
 
 /**
@@ -50,27 +54,38 @@ export interface FollowOptions {
 export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   store: BasicStore,
   keys: Given,
-  { signal, deadlineMs = Infinity, left, revision: startRevision = 0, keysOnly = false }: FollowOptions = {},
+  { signal, deadlineMs = Infinity, left, revision: startRevision = 0, keysOnly = false, onDoubt }: FollowOptions = {},
 ): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
   const ends = linked(signal, left, store.closing);
   let readAt = startRevision;
   let limit = { deadlineMs };
+  let isInDoubt = false;
+  const setDoubt = (value: boolean): void => {
+    isInDoubt = value;
+    onDoubt?.(value);
+  };
+  const keysAt = (revision: number): Promise<RangeResult | undefined> =>
+    persist(store, ends.signal, () => store.kv.range({ ...selection, revision, keysOnly, signal: ends.signal }));
   try {
     while (!ends.signal.aborted) {
       try {
-        const read = await bounded(store.clock, limit, 'rejected', () =>
-          persist(store, ends.signal, () =>
-            store.kv.range({ ...selection, revision: readAt, keysOnly, signal: ends.signal }),
-          ),
-        );
+        const read = await bounded(store.clock, limit, 'rejected', () => keysAt(readAt));
         if (read === undefined) return;
         limit = { deadlineMs: Infinity };
         const revision = readAt === 0 ? read.revision : readAt;
         const state = new Map(read.keyValues.map((found) => [idOf(found.key), found]));
         yield { state, revision, events: undefined };
+        readAt = 0;
+        setDoubt(false);
         const watch = store.watch({ ...selection, startRevision: revision + 1, signal: ends.signal });
-        for await (const { events } of watch.batches()) yield* changes(state, events, keysOnly);
+        StoreWatch.onDoubt(watch, setDoubt);
+        for await (const batch of watch.batches()) {
+          yield* changes(state, batch.events, keysOnly);
+          if (!isInDoubt) continue;
+          if (!isSame(state, await keysAt(batch.revision).catch(() => undefined))) break;
+          setDoubt(false);
+        }
       } catch (error) {
         if (!isGap(error)) throw error;
         readAt = 0;
@@ -81,6 +96,16 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     ends.abort();
     ends.end();
   }
+}
+
+function isSame(state: FollowedKeys, read: RangeResult | undefined): boolean {
+  return (
+    read?.keyValues.length === state.size &&
+    read.keyValues.every(({ key, value, modRevision }) => {
+      const known = state.get(idOf(key));
+      return known?.modRevision === modRevision && known.value.equals(value);
+    })
+  );
 }
 
 /** Applies events to the state, one revision at a time. */

@@ -103,6 +103,11 @@ export interface WatchSettings {
   readonly keysOnly?: boolean;
   /** Lets the backend end the watch as compacted, instead of copying a batch with more events. @internal */
   readonly eventsMax?: number;
+  /**
+   * Called with true when the watch has lost its store, which may come back with other data at the same revisions. Called with false, before
+   * the next batch, if the watch has only moved to another member. @internal
+   */
+  readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /** Aborted whenever the watch ends. */
   readonly signal: AbortSignal;
 }

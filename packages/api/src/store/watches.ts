@@ -9,7 +9,7 @@ import { invalid } from '../common/errors.js';
 import { leaving } from '../common/generators.js';
 import { onAbort } from '../common/signals.js';
 import { withCaller } from '../common/stacks.js';
-import type { Backend, WatchBatch, WatchEvent } from './backend.js';
+import type { Backend, WatchBatch, WatchEvent, WatchSettings } from './backend.js';
 
 /** If no key, prefix or range is given, the watch reports every key. */
 export interface WatchOptions extends SelectionOptions {
@@ -62,6 +62,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #nextRevision: number;
   #isIterated = false;
   #isClosed = false;
+  #onDoubt: WatchSettings['onDoubt'];
 
   /** Created by Store.watch(). */
   constructor(backend: Pick<Backend, 'clock' | 'closed' | 'watch'>, options: unknown, dialect: Dialect = COMMON) {
@@ -70,6 +71,11 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#options = dialect.options('watch', options, STORE_WATCH);
     this.#range = dialect.check(watchedRangeOf, 'watch', this.#options);
     this.#nextRevision = this.#options.startRevision ?? 0;
+  }
+
+  /** Sets WatchSettings.onDoubt for a watch that has not begun. @internal */
+  static onDoubt(watch: StoreWatch, listener: WatchSettings['onDoubt']): void {
+    watch.#onDoubt = listener;
   }
 
   /** The next revision that the watch will report. Without a `startRevision`, it is 0 until the watch has begun. */
@@ -124,7 +130,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
     this.#stops = [this.#options.signal, closed].map((one) => onAbort(one, () => this.#end()));
     try {
       if (signal.aborted) return;
-      const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal };
+      const settings = { ...this.#options, startRevision, previous, noPut, noDelete, signal, onDoubt: this.#onDoubt };
       const source = this.#backend.watch(this.#range, settings);
       let next = await bounded(clock, { deadlineMs }, 'rejected', () => source.next());
       for (; next.done !== true && !signal.aborted; next = await source.next()) {
