@@ -2,8 +2,10 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { describe, type TestContext, test } from 'node:test';
+import { WatchResponse } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
 import { Client, type ClientOptions, ClientStore } from '../src/index.js';
+import { frameOf } from '../src/transport/framing.js';
 import { failure } from './failure.js';
 import { answeringServer, type FakeServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 
@@ -59,6 +61,17 @@ describe('refusals', { concurrency: true, timeout: 30_000 }, () => {
     const free = await answeringServer(() => ({ created: true, header: { revision: 7 } }));
     const watch = clientOf(t, free, { endpoints: [full.endpoint, free.endpoint] }).watch({ key: 'a' });
     assert.equal((await watch.batches().next()).value?.revision, 7);
+  });
+
+  test('a watch without a password, as with a certificate, opens one new stream when its login is outdated', async (t) => {
+    let streams = 0;
+    const server = await fakeServer((stream) => {
+      stream.respond({ ':status': 200, 'content-type': 'application/grpc' });
+      if (++streams === 1) stream.write(frameOf(WatchResponse, { created: true }));
+      stream.write(frameOf(WatchResponse, { canceled: true, cancelReason: 'etcdserver: invalid auth token' }));
+    });
+    await assert.rejects(clientOf(t, server).watch()[Symbol.asyncIterator]().next(), { kind: 'denied' });
+    assert.equal(streams, 2);
   });
 
   test('a request that is too large for a proxy is invalid, and is sent once', async (t) => {

@@ -4,7 +4,7 @@ export type { Audit, AuditEntry } from './auth/audit.js';
 export { provenUsers } from './auth/budget-users.js';
 export { Callers, nameOf } from './auth/callers.js';
 export { Jwt } from './auth/jwt.js';
-export type { RequestLimits } from './auth/request-limits.js';
+export { RequestLimits } from './auth/request-limits.js';
 export { Budget, type BudgetOptions } from './budget/budget.js';
 export { deleteOperation, putOperation, txnOperation } from './etcd/common/translate.js';
 export { EtcdEndpoint } from './etcd/transport/endpoint.js';

@@ -26,12 +26,14 @@ test('concurrent logins are throttled only if they are wrong, and each failure i
   t.mock.method(Date, 'now', () => nowMs);
   const server = await runAudited(t);
   await enable(server);
-  const read = async (count: number, pair: string): Promise<readonly number[]> => {
-    const reads = Array.from({ length: count }, () => postJson(server, '/v3/kv/range', { key: 'YQ==' }, basic(pair)));
+  const read = async (count: number, pairOf: (index: number) => string): Promise<readonly number[]> => {
+    const reads = Array.from({ length: count }, (_, index) =>
+      postJson(server, '/v3/kv/range', { key: 'YQ==' }, basic(pairOf(index))),
+    );
     return (await Promise.all(reads)).map(({ status }) => status);
   };
-  assert.deepEqual(new Set(await read(7, `root:${PASSWORD}`)), new Set([200]));
-  const throttled = (await read(19, 'root:a guess')).filter((status) => status === 429).length;
+  assert.deepEqual(new Set(await read(7, () => `root:${PASSWORD}`)), new Set([200]));
+  const throttled = (await read(19, (index) => `root:a guess ${index}`)).filter((status) => status === 429).length;
   assert.equal(throttled, 14);
   await fetch(`http://${server.address}/key/a`, { headers: basic('root:a guess') });
   assert.deepEqual(

@@ -1,0 +1,67 @@
+/** Tests what our clients make of a member's denials, and of logins that are wrong or outdated. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { Client, type ClientOptions, ClientStore, op, when } from '@quorate/client';
+import { connect as connectInBrowser } from '@quorate/client/browser';
+import { SERVICES } from '@quorate/proto';
+import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { LEASE } from '@quorate/testkit/servers/permission-table';
+import { type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
+
+function storeOf(t: TestContext, { address }: RunningEtcd, options: Partial<ClientOptions>): ClientStore {
+  const store = new ClientStore(new Client({ endpoints: [address], ...options }));
+  t.after(() => store.close());
+  return store;
+}
+
+test('a denial names the user and the keys, in the error and in the audit log', async (t) => {
+  const server = await runEtcd(t, { isAudited: true });
+  await guard(server);
+  const store = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
+  const check = async (call: Promise<unknown>, keys: string, about: object): Promise<void> => {
+    const message = `etcdserver: permission denied (user "outsider", ${keys})`;
+    await assert.rejects(call, { code: 'permission-denied', etcdName: 'PermissionDenied', message });
+    assert.deepEqual(server.entries.at(-1)?.about, about);
+  };
+  await check(store.kv.getMany(['a', 'b']), 'key "a", key "b"', { reads: [{ key: 'a' }, { key: 'b' }] });
+  await check(store.kv.range({ from: 'a', to: 'x' }), 'keys from "a" to "x"', { key: 'a', rangeEnd: 'x' });
+  await check(store.watch({ prefix: 'a/' }).batches().next(), 'prefix "a/"', { key: 'a/', rangeEnd: 'a0' });
+  const guarded = store.kv.txn().when(when.absent('a')).do(op.put('b', 'secret')).commit();
+  await check(guarded, 'key "a", key "b"', { success: [{ requestPut: { key: 'b' } }], reads: [{ key: 'a' }] });
+  await assert.rejects(store.kv.getMany(Array.from({ length: 100 }, (_, at) => `${at}`)), /key "4", and 95 more\)$/);
+});
+
+test("a denied worker's audit line names its queue", async (t) => {
+  const server = await runEtcd(t, { isAudited: true });
+  await guard(server);
+  const { client } = storeOf(t, server, { auth: { user: 'outsider', password: PASSWORD } });
+  const stream = await client.stream(SERVICES['quoratepb.Queue'].Dispatch);
+  await stream.send({ queue: 'mail' });
+  await assert.rejects(stream.next(), { code: 'permission-denied' });
+  assert.deepEqual(server.entries.find(({ call }) => call === 'Dispatch')?.about, { queue: 'mail' });
+});
+
+test('a password function that has never worked fails the call, with the cause', async (t) => {
+  const server = await runEtcd(t);
+  await guard(server);
+  for (const [password, message] of [
+    [() => 'wrong', /authentication failed/],
+    [() => Promise.reject(new Error('no vault')), /auth.password\(\) has failed: no vault/],
+    [() => Buffer.from(PASSWORD) as unknown as string, /must return a string, not object$/],
+  ] as const) {
+    await assert.rejects(storeOf(t, server, { auth: { user: 'root', password } }).kv.get('a'), message);
+  }
+});
+
+test('a renewal, a snapshot and a browser log in once users are turned on', async (t) => {
+  const server = await runEtcd(t);
+  const auth = { user: 'root', password: () => PASSWORD };
+  const [renewing, saving] = [storeOf(t, server, { auth }), storeOf(t, server, { auth })];
+  const page = await connectInBrowser({ endpoints: [server.address], auth });
+  t.after(() => page.close());
+  await Promise.all([renewing.kv.get('a'), saving.kv.get('a')]);
+  await guard(server);
+  assert.equal(await renewing.client.leases.keepAliveOnce(LEASE), 1000);
+  assert.equal((await saving.client.maintenance.snapshot().next()).done, false);
+  assert.equal(String((await page.kv.get('mine'))?.value), '0');
+});
