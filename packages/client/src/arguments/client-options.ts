@@ -2,7 +2,7 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
-import type { Login } from '../common/password.js';
+import type { PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { checks, optionsOf } from './kinds.js';
 import { securityOf, TLS, type TlsOptions } from './tls-options.js';
@@ -96,7 +96,7 @@ export interface ClientConfig {
   readonly origins: readonly string[];
   /** TLS connection options. */
   readonly security: ConnectionOptions;
-  readonly auth: Login | undefined;
+  readonly auth: PasswordSource | undefined;
   readonly settings: Settings;
 }
 

@@ -10,7 +10,7 @@ import { pause } from '@quorate/api/common/clock';
 import { messageOf } from '@quorate/api/common/errors';
 import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
-import { type Login, passwordOf } from '../common/password.js';
+import { type PasswordSource, passwordOf } from '../common/password.js';
 import type { Token } from './tokens.js';
 import { AttemptFailure } from './unary.js';
 
@@ -21,14 +21,14 @@ const PAUSE_MS_MAX = 1_000;
 type Authenticate = (request: { name: string; password: string }) => Promise<{ readonly token: string }>;
 
 export class Logins {
-  readonly #login: Login;
+  readonly #login: PasswordSource;
   readonly #limits: { readonly deadlineMs: number; readonly signal: AbortSignal };
   #hasWorked = false;
   /** Number of failures since the last success. */
   #failures = 0;
   #dueMs = 0;
 
-  constructor(login: Login, deadlineMs: number, closing: AbortSignal) {
+  constructor(login: PasswordSource, deadlineMs: number, closing: AbortSignal) {
     this.#login = login;
     this.#limits = { deadlineMs, signal: closing };
   }

@@ -3,13 +3,13 @@ import { bounded, type CallOptions, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
 import { invalidRequest } from './errors.js';
 
-export interface Login {
+export interface PasswordSource {
   readonly user: string;
   readonly password: string | (() => string | Promise<string>);
 }
 
 /** Returns the password for the next login. Rejects if the application's function fails, or exceeds the limits. */
-export async function passwordOf({ password }: Login, limits: CallOptions): Promise<string> {
+export async function passwordOf({ password }: PasswordSource, limits: CallOptions): Promise<string> {
   if (typeof password !== 'function') return password;
   const result: unknown = await bounded(systemClock, limits, 'rejected', async () => await password()).catch(
     (error: unknown) => {

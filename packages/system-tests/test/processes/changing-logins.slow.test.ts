@@ -65,7 +65,7 @@ async function startInstance(store: ClientStore, name: string, problems: string[
 test('no call fails and nothing ends when users are turned on, or a password, role or signing key changes', async (t) => {
   const cluster = await startCluster({ size: 3, env: STEADY_ENV });
   const stores: ClientStore[] = [];
-  t.after(() => Promise.all(stores.map((store) => store.close({ timeoutMs: 1 }))).finally(() => cluster.stop()));
+  t.after(() => Promise.allSettled(stores.map((store) => store.close({ timeoutMs: 1 }))).then(() => cluster.stop()));
   const warnings = t.mock.method(process, 'emitWarning', () => undefined);
   const waits = (): number =>
     warnings.mock.calls.filter((call) => String(call.arguments[0]).includes('waits for a valid password')).length;

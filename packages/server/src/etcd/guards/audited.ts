@@ -185,15 +185,10 @@ function auditedUnary(
         },
         fail: (failure) => {
           line.release();
-          const isDenied = isDenial(failure);
-          if (!isRead() || isDenied) {
-            const isRefusal = isDenied || REFUSED.has(failure.code) || !isAdmitted();
-            const describe = isRefusal ? brieflyAbout : aboutOf;
-            record(
-              failure.message,
-              { about: hidesName ? undefined : describe(isDenied ? { ...fields, reads } : fields) },
-              isRefusal,
-            );
+          if (!isRead() || isDenial(failure)) {
+            const isRefusal = isDenial(failure) || REFUSED.has(failure.code) || !isAdmitted();
+            const about = isRefusal ? brieflyAbout(isDenial(failure) ? { ...fields, reads } : fields) : aboutOf(fields);
+            record(failure.message, { about: hidesName ? undefined : about }, isRefusal);
           }
           reply.fail(failure);
         },
