@@ -9,7 +9,7 @@ export { ClientGate, type ClientGateOptions, type Purpose } from './core/request
 export type { LongListener } from './core/requests/requests.js';
 export { MemberBackend } from './embedded/backend.js';
 export { hasCreated, withoutPrevious } from './embedded/created.js';
-export { randomLeaseId, updateOf } from './embedded/put-updates.js';
+export { type LeaseIds, randomLeaseId, sharedLeaseIds, updateOf } from './embedded/put-updates.js';
 export * as requests from './embedded/requests.js';
 export { keyOf, rangeEndOf, safeInteger } from './embedded/requests.js';
 export { TestProcess } from './embedded/test-process.js';

@@ -148,12 +148,13 @@ export class Updates {
 
   async #computeHere(request: MessageInit<TxnRequest>, left: () => Bounds, note?: Note): Promise<TxnResult> {
     const operations = [...extensionsOf(request)];
-    const leases = new Map<Operation, bigint>();
+    const leases = new Map<number, bigint>();
     const ran = new Set<Operation>();
     try {
       for (const operation of operations) {
         const ttlMs = operation.requestPut?.ttlMs ?? 0;
-        if (ttlMs > 0) leases.set(operation, (await this.#leases.unused({ ttlMs, keepAlive: false, ...left() })).id);
+        if (ttlMs > 0 && !leases.has(ttlMs))
+          leases.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...left() })).id);
       }
       for (let attempts = 1; ; attempts += 1) {
         const result = await this.#attempt(request, operations, { leases, ran, left, note });
@@ -168,9 +169,8 @@ export class Updates {
       if (!(error instanceof StoreError) || error.outcome === 'unknown') leases.clear();
       throw error;
     } finally {
-      for (const [operation, lease] of leases) {
-        if (!ran.has(operation)) this.#backend.leases.revoke(lease, {}).catch(() => {});
-      }
+      for (const operation of ran) leases.delete(operation.requestPut?.ttlMs ?? 0);
+      for (const lease of leases.values()) this.#backend.leases.revoke(lease, {}).catch(() => {});
     }
   }
 
@@ -185,7 +185,10 @@ export class Updates {
     const present = read.results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
     const plain = new Map<Operation, Plain>();
     for (const [index, operation] of operations.entries()) {
-      plain.set(operation, plainOf(operation.requestPut ?? {}, present[index], leases.get(operation)));
+      plain.set(
+        operation,
+        plainOf(operation.requestPut ?? {}, present[index], leases.get(operation.requestPut?.ttlMs ?? 0)),
+      );
     }
     const noted = note && plain.get(note.of)?.value;
     for (const copy of note?.in ?? []) {
@@ -201,15 +204,15 @@ export class Updates {
     const { revision, results } = await this.#backend.txn({ compare, success: [own], failure: [] }, left());
     const [inner] = completed([{ requestTxn: request }], results, plain, ran);
     // An increment, append or merge of an existing key keeps the key's old lease, so the new lease granted for the operation is unused.
-    // Remove the operation from `ran`: the caller revokes the lease of every operation that is not in that set.
+    // Remove the operation from `ran`: the caller revokes every lease that no operation in that set uses.
     for (const [operation, { put }] of plain) if (put.ignoreLease === true) ran.delete(operation);
     return inner?.kind === 'txn' ? { revision, succeeded: inner.succeeded, results: inner.results } : undefined;
   }
 }
 
 interface Attempt {
-  /** The lease granted for each put operation that has a TTL. */
-  readonly leases: ReadonlyMap<Operation, bigint>;
+  /** The lease granted for each TTL. Keys with the same TTL share it, and so end in one revision. */
+  readonly leases: ReadonlyMap<number, bigint>;
   readonly ran: Set<Operation>;
   readonly left: () => Bounds;
   readonly note: Note | undefined;

@@ -50,7 +50,7 @@ import { hasCreated, withoutPrevious } from './created.js';
 import { FairShare } from './fair-share.js';
 import { leaseCallsOf } from './leases.js';
 import { type CheckSlice, inSlices, longResultOf } from './long-results.js';
-import { randomLeaseId, updateOf } from './put-updates.js';
+import { randomLeaseId, sharedLeaseIds, updateOf } from './put-updates.js';
 import type { RepeatedCalls } from './repeated-calls.js';
 import { keyOf, keyValueOf, rangeEndOf, rangeOperation, resultOf, txnOperation } from './requests.js';
 import { watchOf } from './watch.js';
@@ -180,7 +180,7 @@ export class MemberBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
-    const operation = txnOperation(request, this.#newLeaseId);
+    const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
     if (isReadOnly(operation)) return await this.#bounded(call, 'rejected', () => this.#query(operation, call));
     return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }

@@ -22,13 +22,27 @@ export function randomLeaseId(): LeaseId {
   return ((drawn[drawnLeft] as bigint) >> 1n) | 1n;
 }
 
+/** Returns the id of a new lease. The lease may be shared if `ttlMs` is given. */
+export type LeaseIds = (ttlMs?: number) => LeaseId;
+
+/** Gives the puts of one transaction one lease for each TTL, so that a record and its index keys end in one revision. */
+export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): LeaseIds {
+  let ids: Map<number, LeaseId> | undefined;
+  return (ttlMs) => {
+    if (ttlMs === undefined) return newLeaseId();
+    const id = ids?.get(ttlMs) ?? newLeaseId();
+    (ids ??= new Map()).set(ttlMs, id);
+    return id;
+  };
+}
+
 /**
  * Converts a request's `change` and `ttlMs` fields for use in a put operation. Returns undefined if the request uses neither field, or
  * if the kind of change is unknown or lacks what it needs.
  */
 export function updateOf(
   { change = 'SET', ttlMs = 0, value = new Uint8Array(0) }: MessageInit<PutRequest>,
-  newLeaseId: () => LeaseId = randomLeaseId,
+  newLeaseId: LeaseIds = randomLeaseId,
 ): Pick<PutOperation, 'lease' | 'ignoreLease' | 'update'> | undefined {
   if (change === 'TAKE_SLOT' || change === 'TAKE_TOKEN') {
     const count = numberIn(value);
@@ -43,6 +57,6 @@ export function updateOf(
     };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
-  const lease = ttlMs === 0 ? NO_LEASE : newLeaseId();
+  const lease = ttlMs === 0 ? NO_LEASE : newLeaseId(ttlMs);
   return { lease, ignoreLease: false, update: { computation: COMPUTATIONS[change], ttlMs } };
 }

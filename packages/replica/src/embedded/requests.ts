@@ -18,7 +18,6 @@ import {
   type CompareResult,
   type DeleteOperation,
   type Key,
-  type LeaseId,
   NO_LEASE,
   type Operation,
   type PutOperation,
@@ -31,7 +30,7 @@ import {
 } from '@quorate/store';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { checks } from '../member/arguments/kinds.js';
-import { updateOf } from './put-updates.js';
+import { type LeaseIds, updateOf } from './put-updates.js';
 
 const NOTHING = new Uint8Array(0);
 
@@ -92,7 +91,7 @@ export function rangeOperation(request: MessageInit<RangeRequest>): RangeOperati
 }
 
 /** The value is not copied: the returned operation shares the request's buffer. */
-export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: () => LeaseId): PutOperation {
+export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: LeaseIds): PutOperation {
   const { key, value = NOTHING, lease = NO_LEASE, prevKv = false, ignoreValue = false, ignoreLease = false } = request;
   const update = updateOf(request, newLeaseId);
   const put = { kind: 'put', key: keyOf(key), value, lease, returnPrevious: prevKv, ignoreValue, ignoreLease } as const;
@@ -105,7 +104,7 @@ export function deleteOperation({ key, rangeEnd, prevKv = false }: MessageInit<D
 
 export function txnOperation(
   { compare = [], success = [], failure = [], useReserve }: MessageInit<TxnRequest>,
-  newLeaseId: () => LeaseId,
+  newLeaseId: LeaseIds,
 ): TxnOperation {
   const own = (operation: MessageInit<RequestOp>): Operation => operationOf(operation, newLeaseId);
   const txn = {
@@ -119,7 +118,7 @@ export function txnOperation(
 
 function operationOf(
   { requestRange, requestPut, requestDeleteRange, requestTxn }: MessageInit<RequestOp>,
-  newLeaseId: () => LeaseId,
+  newLeaseId: LeaseIds,
 ): Operation {
   if (requestRange !== undefined) return rangeOperation(requestRange);
   if (requestTxn !== undefined) return txnOperation(requestTxn, newLeaseId);

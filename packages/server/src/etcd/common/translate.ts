@@ -4,6 +4,7 @@
  * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
  * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].
  */
+
 import type {
   Compare as CompareMessage,
   DeleteRangeRequest,
@@ -19,7 +20,7 @@ import type {
   TxnRequest,
   TxnResponse,
 } from '@quorate/proto';
-import { requests } from '@quorate/replica/serving';
+import { type LeaseIds, requests, sharedLeaseIds } from '@quorate/replica/serving';
 import type {
   Compare,
   DeleteOperation,
@@ -67,23 +68,23 @@ export function loneRangeOperation(request: RangeRequest): RangeOperation {
   return unlessUnder(rangeOperation(request), request.unlessUnder, requests.keyOf);
 }
 
-export function putOperation(request: PutRequest): PutOperation {
+export function putOperation(request: PutRequest, leaseIds?: LeaseIds): PutOperation {
   requireKey(request.key);
-  if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request);
+  if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request, leaseIds);
   if (request.ignoreValue && request.value.length > 0) throw new Refused(etcdFailure('ValueProvided'));
   if (request.ignoreLease && request.lease !== 0n) throw new Refused(etcdFailure('LeaseProvided'));
   return requests.putOperation(request);
 }
 
 /** Translates a put request that uses a Quorate extension (`change` or `ttl_ms`). */
-function updatingPut(request: PutRequest): PutOperation {
+function updatingPut(request: PutRequest, leaseIds: LeaseIds | undefined): PutOperation {
   const { change, ttlMs, ignoreValue, lease, ignoreLease } = request;
   if (ignoreValue) throw new Refused(invalidArgument('ignore_value excludes change and ttl_ms'));
   // Allow `lease` together with `ignore_lease`, although etcd rejects that combination. Quorate's clients set both fields to provoke etcd's
   // rejection. Without it, etcd would accept the put and silently ignore `change` and `ttl_ms`.
   if (lease !== 0n && !ignoreLease) throw new Refused(invalidArgument('lease excludes change and ttl_ms'));
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
-  const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) });
+  const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
   if (change === 'TAKE_SLOT')
     throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
@@ -106,7 +107,11 @@ export function deleteOperation(request: DeleteRangeRequest): DeleteOperation {
  * Translates a TxnRequest that may have at most `operationsMax` operations. A nested transaction's limit is its parent's limit minus the
  * parent's own operations [E10].
  */
-export function txnOperation(request: TxnRequest, operationsMax: number): TxnOperation {
+export function txnOperation(
+  request: TxnRequest,
+  operationsMax: number,
+  leaseIds: LeaseIds = sharedLeaseIds(),
+): TxnOperation {
   const operations = Math.max(request.compare.length, request.success.length, request.failure.length);
   if (operations > operationsMax) throw new Refused(etcdFailure('TooManyOps'));
   for (const { key } of request.compare) requireKey(key);
@@ -114,17 +119,17 @@ export function txnOperation(request: TxnRequest, operationsMax: number): TxnOpe
   return {
     kind: 'txn',
     compares: request.compare.map(compareOf),
-    success: request.success.map((operation) => operationOf(operation, left)),
-    failure: request.failure.map((operation) => operationOf(operation, left)),
+    success: request.success.map((operation) => operationOf(operation, left, leaseIds)),
+    failure: request.failure.map((operation) => operationOf(operation, left, leaseIds)),
     ...(request.useReserve && { useReserve: true }),
   };
 }
 
-function operationOf(operation: RequestOp, operationsMax: number): Operation {
+function operationOf(operation: RequestOp, operationsMax: number, leaseIds: LeaseIds): Operation {
   if (operation.requestRange !== undefined) return rangeOperation(operation.requestRange);
-  if (operation.requestPut !== undefined) return putOperation(operation.requestPut);
+  if (operation.requestPut !== undefined) return putOperation(operation.requestPut, leaseIds);
   if (operation.requestDeleteRange !== undefined) return deleteOperation(operation.requestDeleteRange);
-  if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax);
+  if (operation.requestTxn !== undefined) return txnOperation(operation.requestTxn, operationsMax, leaseIds);
   // etcd reports "key not found" for an empty operation. Return the same misleading error.
   throw new Refused(etcdFailure('KeyNotFound'));
 }
