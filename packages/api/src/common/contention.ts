@@ -8,7 +8,7 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { type Line, Turns } from './turns.js';
+import { type Line, refusalDelayMs, Turns } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
@@ -74,7 +74,10 @@ export class Contention {
     const clock = this.#clock;
     const leftMs = (): number => write.left().deadlineMs ?? Infinity;
     const givenMs = leftMs();
-    if (!line.mayJoin(givenMs)) return CONFLICT;
+    if (!line.mayJoin(givenMs)) {
+      await this.#pause(refusalDelayMs(givenMs), write.left().signal);
+      return CONFLICT;
+    }
     const turn = this.#turns.join(line, names);
     let gapMs = 0;
     let turnBegunMs: number | undefined;

@@ -12,6 +12,11 @@ const WAIT_SHARE_MAX = 0.8;
 /** The share of its time that a caller of an overloaded line needs for its turn. A pause of the process then leaves no outcome unknown. */
 const SPARE_SHARE = 0.05;
 
+/** Returns the delay of an early refusal. Without one, a caller that tries again at once would never yield to the event loop. */
+export function refusalDelayMs(givenMs: number): number {
+  return Math.min(Math.max(1, givenMs / 100), 100);
+}
+
 function meanWith(meanMs: number, tookMs: number): number {
   return meanMs + WEIGHT * (tookMs - meanMs);
 }
@@ -23,8 +28,8 @@ function meanWith(meanMs: number, tookMs: number): number {
 export class Line {
   /** Undefined for the own line of a caller without names. */
   readonly name: string | undefined;
-  /** For each caller in order, the function that claims its names. */
-  readonly callers: Set<() => void> = new Set();
+  /** The callers in order, each as the function that starts it. */
+  readonly callers: Set<() => unknown> = new Set();
   #turnMs = 0;
   #commitMs = 0;
   /** The longest time in milliseconds that has not been enough for a caller. */

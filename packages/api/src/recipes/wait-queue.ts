@@ -23,6 +23,7 @@ import type { KeyValue } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { LeasePool, type PooledLease } from '../store/lease-pool.js';
 import { when } from '../store/operations.js';
+import { admitted } from './admission.js';
 import { deadlineOf } from './deadline.js';
 import { deletion, discard, type Hold, WaitQueuePlace } from './place.js';
 import { isGap, isPassing, persist } from './retry.js';
@@ -93,26 +94,31 @@ export function acquire(
   const isPatient = waitMs !== 0;
   const ttlSeconds = Math.ceil(ttlMs / 1000);
   const outlastsOutage = isPatient || deadlineMs !== undefined;
-  return patiently(store, name, options, async (signal, waits) => {
-    for (;;) {
-      const entered = await enter(store, { name, value, ttlSeconds, outlastsOutage }, signal);
-      if (entered === undefined) throw signal.reason;
-      const { place, keysAhead } = entered;
-      let isHeld = false;
-      try {
-        joined?.();
-        const isFirst =
-          keysAhead < holdersMax || (await becomesHolder(store, place, { holdersMax, isPatient, waits }, signal));
-        isHeld = isFirst && !signal.aborted && place.loss === undefined;
-      } finally {
-        if (!isHeld) await abandon(store, place);
+  const wait = (): Promise<WaitQueuePlace> =>
+    patiently(store, name, options, async (signal, waits) => {
+      for (;;) {
+        const entered = await enter(store, { name, value, ttlSeconds, outlastsOutage }, signal);
+        if (entered === undefined) throw signal.reason;
+        const { place, keysAhead } = entered;
+        let isHeld = false;
+        try {
+          joined?.();
+          const isFirst =
+            keysAhead < holdersMax || (await becomesHolder(store, place, { holdersMax, isPatient, waits }, signal));
+          isHeld = isFirst && !signal.aborted && place.loss === undefined;
+        } finally {
+          if (!isHeld) await abandon(store, place);
+        }
+        // A waiter that has lost its place joins again at the back of the queue.
+        if (!isHeld) continue;
+        place.guard();
+        return place;
       }
-      // A waiter that has lost its place joins again at the back of the queue.
-      if (!isHeld) continue;
-      place.guard();
-      return place;
-    }
-  });
+    });
+  const limitMs = Math.min(waitMs ?? Infinity, deadlineMs ?? Infinity);
+  return limitMs === 0 || limitMs === Infinity
+    ? wait()
+    : admitted(store, name, { limitMs, signal: options.signal }, wait);
 }
 
 /**

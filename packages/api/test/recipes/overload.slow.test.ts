@@ -9,6 +9,7 @@ const LOAD_MS = 60_000;
 const DEADLINE_MS = 10_000;
 /** A slow network keeps a key's capacity, and thus the number of calls, small. */
 const NETWORK = { seed: 1, delayMs: 80 };
+const HOLD = { waitMs: DEADLINE_MS, ttlMs: LOAD_MS };
 
 type Call = (store: Store) => Promise<unknown>;
 
@@ -33,6 +34,8 @@ const CALLS: Readonly<Record<string, Call>> = {
       .value('busy')
       .json({ initial: 0 })
       .update((old) => old + 1, { deadlineMs: DEADLINE_MS }),
+  'lock()': (store) => store.lock('busy', HOLD, () => pause(store.clock, 200)),
+  'semaphore()': (store) => store.semaphore('busy', { ...HOLD, count: 3 }, () => pause(store.clock, 800)),
 };
 
 async function endingOf({ clock }: Store, call: Promise<unknown>): Promise<Ending> {
@@ -113,14 +116,14 @@ for (const [name, call] of Object.entries(CALLS)) {
   }
 }
 
-test('a lasting overload is refused at once, and the refused calls write nothing', async () => {
+test('a lasting overload is refused early, and the refused calls write nothing', async () => {
   await using store = testStore(NETWORK);
   const endings = await settled(
     store,
     offer([store], 600, 30_000, () => count(store, 'busy')),
   );
   const refused = endings.slice(300).filter(({ kind }) => kind === 'conflict');
-  assert.ok(refused.filter(({ tookMs }) => tookMs < 200).length > 0.9 * refused.length);
+  assert.ok(refused.filter(({ tookMs }) => tookMs < 300).length > 0.9 * refused.length);
   assert.equal(await store.value('busy').json().get(), endings.filter(({ kind }) => kind === 'ok').length);
 });
 
@@ -165,4 +168,14 @@ test('a long transaction names the key or the range that keeps changing', async 
     return assert.rejects(report, { kind: 'conflict', message });
   });
   await settled(store, Promise.all([changes, ...reports]));
+});
+
+test('waiters behind one long hold each wait for all of their time', async () => {
+  await using store = testStore();
+  await store.lock('busy');
+  const endings = await settled(
+    store,
+    offer([store], 30, 30_000, () => store.lock('busy', HOLD)),
+  );
+  assert.ok(endings.every(({ kind, tookMs }) => kind === 'conflict' && tookMs >= DEADLINE_MS));
 });

@@ -1,0 +1,53 @@
+/**
+ * Keeps the surplus out of an overloaded lock's queue. Otherwise every waiter would reach the front as its time ends, and the lock would
+ * pass to waiters that are just leaving.
+ */
+import { pause } from '../common/clock.js';
+import { StoreError } from '../common/errors.js';
+import { cancelled } from '../common/signals.js';
+import { Line, refusalDelayMs } from '../common/turns.js';
+import type { BasicStore } from '../store/basic-store.js';
+
+/** The most that one hold counts in the estimate, as a share of the waiter's time. A few waiters behind a long hold are no overload. */
+const TURN_SHARE_MAX = 1 / 4;
+
+interface Waiters {
+  readonly line: Line;
+  /** The time at which the last of them became a holder, or the first began to wait. */
+  servedMs: number;
+}
+
+/** For each store and lock, the waiters that have a time limit. */
+const WAITERS = new WeakMap<BasicStore, Map<string, Waiters>>();
+
+/** Runs `wait`, unless this process's earlier waiters show that the lock will not be free within `limitMs`. */
+export async function admitted<Result>(
+  store: BasicStore,
+  name: string,
+  { limitMs, signal }: { readonly limitMs: number; readonly signal: AbortSignal | undefined },
+  wait: () => Promise<Result>,
+): Promise<Result> {
+  const { clock } = store;
+  const all = WAITERS.get(store) ?? new Map<string, Waiters>();
+  const waiters = all.get(name) ?? { line: new Line(name), servedMs: clock.nowMs() };
+  const { line } = waiters;
+  if (!line.mayJoin(limitMs)) {
+    await pause(clock, refusalDelayMs(limitMs), signal);
+    if (signal?.aborted === true) throw cancelled(signal);
+    throw new StoreError('conflict', 'rejected', `${name}: more callers wait than can get it within ${limitMs} ms`);
+  }
+  WAITERS.set(store, all.set(name, waiters));
+  line.callers.add(wait);
+  try {
+    const result = await wait();
+    line.noteTurn(Math.min(clock.nowMs() - waiters.servedMs, TURN_SHARE_MAX * limitMs));
+    waiters.servedMs = clock.nowMs();
+    return result;
+  } catch (error) {
+    if (error instanceof StoreError && error.kind === 'conflict') line.noteMiss(limitMs);
+    throw error;
+  } finally {
+    line.callers.delete(wait);
+    if (line.callers.size === 0) all.delete(name);
+  }
+}
