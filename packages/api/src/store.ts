@@ -26,11 +26,10 @@ import { Schedule, type SchedulesOptions, schedules } from './recipes/schedule/s
 import { schedule } from './recipes/schedule/scheduler.js';
 import { standardSchema } from './recipes/schemas.js';
 import { type SemaphoreOptions, semaphore } from './recipes/semaphore.js';
-import { transact } from './recipes/transact/transact.js';
+import { type TransactOptions, transact } from './recipes/transact/transact.js';
 import type { Tx } from './recipes/transact/tx.js';
 import { BytesValue, type Initial, type Value, valueOf } from './recipes/value.js';
 import { BasicStore, type CloseOptions } from './store/basic-store.js';
-import type { CommitOptions } from './store/txn.js';
 
 function workOf<Result>(name: string, value: unknown): LockedWork<Result> {
   return checks.callback<LockedWork<Result>>()(name, value);
@@ -80,11 +79,11 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
   /**
    * Runs `work` as a serializable transaction, and returns its result. `work` sees one revision and its own writes, which are applied
    * together when it returns. If another write has changed what it read, `work` runs again, so it must have no other effects. If it throws,
-   * nothing is written.
+   * nothing is written. `work` and its helpers must use the store only through `tx`.
    *
    * `deadlineMs` covers all runs. After a call with `once` has written, a repetition does not run `work`, and returns the first result from its JSON.
    */
-  async transact<Result>(work: (tx: Tx) => Result | PromiseLike<Result>, options?: CommitOptions): Promise<Result> {
+  async transact<Result>(work: (tx: Tx) => Result | PromiseLike<Result>, options?: TransactOptions): Promise<Result> {
     return await transact(this, work, options);
   }
 

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
+import { unwatched } from '@quorate/api/store/boundary';
 import { z } from 'zod';
 import type { Opened } from './stores.js';
 
@@ -89,7 +90,8 @@ export function testTransactions(opened: () => Opened): void {
       await store.transact(async (tx) => {
         const page = await tx.range({ prefix, limit: 1 });
         assert.throws(() => page.count, /no count/);
-        if (++runs === 1) await other.txn().do(change).commit();
+        // An embedded member has no second store, so `other` is the function's own there.
+        if (++runs === 1) await unwatched(() => other.txn().do(change).commit());
         assert.deepEqual(await tx.range({ prefix, limit: 1 }), page);
         tx.put('app/part', '');
       });
@@ -135,9 +137,95 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.kv.range({ prefix: 'app/orders/' })).count, 2);
   });
 
+  test('a write past tx of what the function has read is refused, and not sent', async () => {
+    const { store } = opened();
+    const key = 'app/past/a';
+    const balance = store.value(key).json<number>();
+    await balance.put(100);
+    const reads = [(tx: Tx) => tx.get(key), (tx: Tx) => tx.range({ prefix: 'app/past/' })];
+    const writes = [
+      () => store.transact((inner) => inner.update(balance, (old) => old - 10)),
+      () => store.transact(() => balance.put(0)),
+      () => balance.put(0),
+      () => balance.update((old) => old - 10),
+      () => store.kv.increment(key),
+      () => store.kv.deleteRange({ prefix: 'app/past/' }),
+    ];
+    for (const read of reads) {
+      for (const write of writes) {
+        const checkout = store.transact(async (tx) => (await read(tx)) && (await write()));
+        await assert.rejects(checkout, { kind: 'invalid', message: /app\/past\/.*not sent.*pass tx/ });
+      }
+    }
+    const readsLater = store.transact(async (tx) => {
+      await tx.get('app/past/b');
+      await store.kv.increment(key);
+      tx.put('app/past/b', String(await tx.get(balance)));
+    });
+    await assert.rejects(readsLater, { kind: 'invalid', message: /has written app\/past\/a past tx/ });
+    assert.equal(texts(await store.kv.getMany([key, 'app/past/b'])), '101-');
+  });
+
+  test('a write past tx that cannot repeat without end commits alone', async () => {
+    const { store, other } = opened();
+    const keys = ['app/alone/early', 'app/alone/created', 'app/alone/once'] as const;
+    let runs = 0;
+    const seen = await store.transact(async (tx) => {
+      await store.kv.put(keys[0], 'a');
+      const found = await tx.getMany(keys);
+      await store.kv.create(keys[1], 'b');
+      await store.kv.put(keys[2], 'c', { once: 'id' });
+      await store.kv.increment('app/alone/n', { once: 'id' });
+      if (++runs === 2) await unwatched(() => other.kv.put(keys[0], 'x'));
+      tx.put('app/alone/done', String((await tx.get('app/alone/n'))?.value));
+      return texts(found);
+    });
+    assert.deepEqual([seen, runs], ['abc', 3]);
+  });
+
+  test('parallel updates and increments of one key all count, and an update keeps the expiry', async () => {
+    const { store } = opened();
+    const sum = store.value('app/steps/sum').json<number>();
+    await sum.put(0, { ttlMs: 600_000 });
+    const before = await store.kv.get('app/steps/sum');
+    const sums = await store.transact((tx) => {
+      for (const by of [1, 2, 3]) tx.do(op.increment('app/steps/count', by));
+      return Promise.all([1, NaN, 2, 3].map((by) => tx.update(sum, (old) => old + by).catch(() => 'refused')));
+    });
+    const after = await store.kv.getMany(['app/steps/sum', 'app/steps/count']);
+    assert.deepEqual([sums, texts(after), after[0]?.lease], [[1, 'refused', 3, 6], '66', before?.lease]);
+  });
+
+  test('a read without a guard sees the snapshot, and never repeats the function', async () => {
+    const { store, other } = opened();
+    const prefix = 'app/loose/';
+    await fill(prefix, 'ab');
+    const seen = await store.transact(async (tx) => {
+      const first = await tx.get(`${prefix}a`, { guard: false });
+      await other.kv.append(`${prefix}a`, 'x');
+      tx.put('app/loose', '');
+      return texts([first, ...(await tx.range({ prefix, guard: false })).keyValues]);
+    });
+    assert.equal(seen, 'aab');
+  });
+
+  test('keys that a transaction creates with one ttlMs share their lease', async () => {
+    const { store } = opened();
+    await store.transact((tx) => {
+      tx.put('app/ends/a', '', { ttlMs: 600_000 });
+      tx.do(op.txn([], [op.put('app/ends/b', '', { ttlMs: 600_000 })]));
+      tx.put('app/ends/c', '', { ttlMs: 700_000 });
+    });
+    const [a, b, c] = (await store.kv.range({ prefix: 'app/ends/' })).keyValues.map(({ lease }) => lease);
+    assert.deepEqual([a === b, a === c], [true, false]);
+    await store.kv.put('app/ends/a', '', { ttlMs: 900_000 });
+    assert.ok((await store.leases.timeToLive(b ?? 0n)).remainingSeconds <= 600);
+  });
+
   test('misuse of a transaction is named, and writes nothing', async () => {
     const { store } = opened();
     const stop = new AbortController();
+    const misused = store.value('app/misused').text();
     const ended = await store.transact((tx) => tx);
     const misuses: readonly (readonly [RegExp, (tx: Tx) => unknown])[] = [
       [/after its function had ended/, () => ended.put('app/misused', '')],
@@ -152,6 +240,12 @@ export function testTransactions(opened: () => Opened): void {
       ],
       [/only one of them/, (tx) => tx.do(op.delete({ prefix: 'app/mis' }))],
       [/only one of them/, (tx) => tx.do(op.txn([when.exists('app/misused')], []))],
+      [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.increment('app/x'))],
+      [/only one operation may write app\/x$/, (tx) => tx.do(op.put('app/x', ''), op.delete({ prefix: 'app/x' }))],
+      [/keepLease needs a key that exists.*app\/new$/, (tx) => tx.put('app/new', '', { keepLease: true })],
+      [/app\/new does not exist/, (tx) => tx.update(store.value('app/new').text(), String)],
+      [/await every read and update/, (tx) => void tx.update(misused, String)],
+      [/written during its tx.update/, (tx) => tx.update(misused, () => String(tx.delete(misused) as unknown))],
       [/too large/, (tx) => tx.put('app/large', new Uint8Array(1_700_000))],
       [/too large.*16401 writes/, (tx) => Array.from({ length: 16_400 }, (_, at) => tx.delete(`app/${at}`))],
       [/caller has ended/, () => new Promise(() => stop.abort())],

@@ -14,6 +14,10 @@ export function spanOf({ key, rangeEnd }: { readonly [Bound in keyof KeyRange]?:
   return { start, end: end === '\0' ? undefined : end };
 }
 
+export function isOneKey({ start, end }: Span): boolean {
+  return end === `${start}\0`;
+}
+
 export function contains({ start, end }: Span, id: string): boolean {
   return id >= start && (end === undefined || id < end);
 }

@@ -8,26 +8,33 @@ function isPlain(value: unknown): value is Record<string, unknown> {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
-/** Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. */
-export function copyOf<Type>(value: Type, copies: Map<unknown, unknown> = new Map()): Type {
+/**
+ * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. With
+ * `keepsFrozen`, the copy of a frozen object is frozen too.
+ */
+export function copyOf<Type>(
+  value: Type,
+  keepsFrozen: boolean = false,
+  copies: Map<unknown, unknown> = new Map(),
+): Type {
   if (typeof value !== 'object' || value === null) return value;
   if (copies.has(value)) return copies.get(value) as Type;
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
   copies.set(value, copy);
   if (copy instanceof Map) {
-    for (const [key, item] of copy) copy.set(key, copyOf(item, copies));
+    for (const [key, item] of copy) copy.set(key, copyOf(item, keepsFrozen, copies));
   } else if (copy instanceof Set) {
     const items = [...copy];
     copy.clear();
-    for (const item of items) copy.add(copyOf(item, copies));
+    for (const item of items) copy.add(copyOf(item, keepsFrozen, copies));
   } else if (!(copy instanceof Uint8Array)) {
-    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, copies));
+    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, keepsFrozen, copies));
   }
   // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
   // copied twice.
   copies.delete(value);
-  return copy as Type;
+  return (keepsFrozen && Object.isFrozen(value) ? Object.freeze(copy) : copy) as Type;
 }
 
 function shallowCopyOf(value: object): object | undefined {

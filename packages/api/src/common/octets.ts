@@ -67,8 +67,3 @@ export function octets(bytes: Uint8Array | string): Buffer {
 export function idOf(key: Uint8Array): string {
   return characters(key);
 }
-
-/** Returns the key with this id as text, for a message. */
-export function textOfId(id: string): string {
-  return decoder.decode(Uint8Array.from(id, (char) => char.charCodeAt(0)));
-}

@@ -1,5 +1,6 @@
 /** Codecs that store values as bytes, text, JSON or schema-validated JSON. */
 import { type Bytes, textOf } from '../arguments/values.js';
+import { copyOf } from '../common/copy.js';
 import { invalid, StoreError } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import { transformedTwice } from './double-transform.js';
@@ -77,7 +78,8 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
       await check(JSON.parse(json));
       return json;
     },
-    decode: async (bytes) => await check(parsed(bytes)),
+    // A schema puts the same default object into every value. A reader who changed that object would change all other records.
+    decode: async (bytes) => copyOf(await check(parsed(bytes)), true),
     checkOutput: async (value) => {
       try {
         await check(value);

@@ -21,7 +21,7 @@ import {
   type PutOptions,
   type PutResult,
 } from '../store/kv-options.js';
-import { op } from '../store/operations.js';
+import { hasLifetime, op } from '../store/operations.js';
 import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
 import { follow } from './follow.js';
 import { tell, warn } from './retry.js';
@@ -47,11 +47,18 @@ export interface FollowSettings {
 const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
+/** The result of an update, as it is stored and as it is read. */
+interface Changed<Output> {
+  readonly next: Bytes;
+  readonly written: Output;
+}
+
 /** The parts of a typed value that a transaction needs. */
 export interface ValueParts {
   readonly key: Uint8Array;
   encode(value: unknown): Bytes | Promise<Bytes>;
   decode(found: KeyValue | undefined): Promise<unknown>;
+  changed(found: KeyValue | undefined, change: (old: unknown) => unknown): Promise<Changed<unknown>>;
   readonly checkUpdate: Codec<unknown, unknown>['checkUpdate'];
 }
 
@@ -87,6 +94,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
       key: value.#key,
       encode: (input) => value.#codec.encode(input),
       decode: (found) => value.#read(found),
+      changed: (found, change) => value.#changed(found, change),
       checkUpdate: value.#codec.checkUpdate?.bind(value.#codec),
     };
   }
@@ -122,7 +130,6 @@ export class Value<Input, Output = Input, Absent = undefined> {
     const make = checks.callback<typeof change>()('change', change);
     const taken = checks.optionsOf('update', options, PUT_OPTIONS);
     const left = budget(this.#store.clock, taken);
-    const hasLease = (taken.lease ?? taken.keepLease ?? taken.ttlMs) !== undefined;
     const writes = BasicStore.writesOf(this.#store);
     const attempt: OptimisticWrite<Output>['attempt'] = async (mayCommit) => {
       const found = await this.#store.kv.get(this.#key, left());
@@ -131,22 +138,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
       // run on a value that is already updated.
       const applied = taken.once && (await writes.appliedAt(taken.once, [op.put(this.#key, '')], left()));
       if (applied) return await this.#repeated(applied, left);
-      const old = await this.#read(found);
-      if (old === undefined) {
-        const advice = 'put a first value, or pass { initial } where you make the value';
-        throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
-      }
-      // Give the `change` callback a copy of the old value. The callback may mutate its argument, and the original could be a default
-      // object that the schema shares between reads.
-      const next = await this.#codec.encode(await make(copyOf(old)));
-      await this.#codec.checkUpdate?.(old, next);
-      const written = await this.#codec.decode(octets(next));
+      const { next, written } = await this.#changed(found, make);
       if (!mayCommit([idOf(this.#key)])) return CONFLICT;
       const { succeeded } = await this.#store.kv.compareAndSet(this.#key, found?.modRevision ?? 0, next, {
         ...options,
         ...left(),
         // Preserve the key's existing lease, and with it the TTL.
-        ...(found !== undefined && found.lease !== 0n && !hasLease && { keepLease: true }),
+        ...(found !== undefined && found.lease !== 0n && !hasLifetime(taken) && { keepLease: true }),
       } as PutOptions);
       if (!succeeded) return CONFLICT;
       if (taken.once === undefined) return written;
@@ -208,6 +206,21 @@ export class Value<Input, Output = Input, Absent = undefined> {
       const message = `this update was already applied, but ${textOf(this.#key)} was deleted since: do not repeat it`;
       throw new StoreError('compacted', 'invalid', message, { cause: error });
     }
+  }
+
+  async #changed(
+    found: KeyValue | undefined,
+    change: (old: Output) => Input | PromiseLike<Input>,
+  ): Promise<Changed<Output>> {
+    const old = await this.#read(found);
+    if (old === undefined) {
+      const advice = 'put a first value, or pass { initial } where you make the value';
+      throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
+    }
+    // The callback may mutate its argument, and the check needs the old value.
+    const next = await this.#codec.encode(await change(copyOf(old)));
+    await this.#codec.checkUpdate?.(old, next);
+    return { next, written: await this.#codec.decode(octets(checks.textOrBytes('value', next))) };
   }
 
   async #read(found: KeyValue | undefined): Promise<Output | undefined> {

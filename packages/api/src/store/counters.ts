@@ -4,6 +4,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
+import { isWatched } from './boundary.js';
 import type { UpdateOptions } from './kv-options.js';
 import { op } from './operations.js';
 import type { Guards, TxnSender } from './writes.js';
@@ -25,7 +26,9 @@ export class Counters {
 
   /** Increments a counter and returns its new value. Calls with options are not batched. */
   async add(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
-    if (Object.values(options).some((option) => option !== undefined)) return await this.#write(key, by, options);
+    // A transaction's function may be refused its increment, which must not affect a batch of other callers.
+    if (isWatched() || Object.values(options).some((option) => option !== undefined))
+      return await this.#write(key, by, options);
     const id = idOf(key);
     const waiting = this.#waiting.get(id);
     return await new Promise((resolve, reject) => {

@@ -11,6 +11,7 @@
  * if one attempt comes from a process of that release. If the caller may not use the own marker, or if the request has no room for two
  * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
  */
+import { type Span, spanOf } from '../arguments/key-order.js';
 import { isTooLarge, StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
@@ -92,6 +93,11 @@ function digestOf(keys: readonly Uint8Array[]): string {
     }
   }
   return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
+}
+
+/** Like changedBy(), for comparing keys. */
+export function spansChangedBy(operations: readonly Operation[]): readonly Span[] {
+  return changedBy(operations).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
 }
 
 /** Returns the keys and ranges that the operations may change, in any branch. */

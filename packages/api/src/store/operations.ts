@@ -186,6 +186,11 @@ export function putOf(
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
 }
 
+/** Whether the caller has said what becomes of the key's lease. */
+export function hasLifetime({ lease, keepLease, ttlMs }: PutSettings): boolean {
+  return (lease ?? keepLease ?? ttlMs) !== undefined;
+}
+
 export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
   if (ttlMs !== undefined && (lease !== undefined || keepLease === true)) {
     throw invalid('a put has either ttlMs, or a lease');

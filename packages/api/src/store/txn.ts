@@ -7,6 +7,7 @@ import { checks } from '../arguments/kinds.js';
 import { isUint8Array } from '../arguments/values.js';
 import { showCallers } from '../common/stacks.js';
 import type { Condition, Operation, TxnResult } from './backend.js';
+import { withRefusedKey } from './refused-keys.js';
 import { GUARDS, type Guards, type TxnSender } from './writes.js';
 
 export interface CommitOptions extends CallOptions, Guards {}
@@ -62,8 +63,12 @@ export class Txn {
   async commit(options?: CommitOptions): Promise<TxnResult> {
     const taken = this.#dialect.options('commit', options, COMMIT);
     const transaction = { compare: this.#compare, success: this.#success, failure: this.#failure };
-    const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
-    return first === undefined ? { revision, succeeded, results } : { revision, succeeded, results, repeated: true };
+    try {
+      const { revision, succeeded, results, first } = await this.#writes.run(transaction, taken);
+      return first === undefined ? { revision, succeeded, results } : { revision, succeeded, results, repeated: true };
+    } catch (error) {
+      throw withRefusedKey(error, this.#success, this.#failure);
+    }
   }
 }
 

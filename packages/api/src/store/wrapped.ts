@@ -1,7 +1,8 @@
 /**
- * Adds two things to every backend:
+ * Adds three things to every backend:
  * - Its requests are published on the channel `quorate.call`. Without a subscriber, a request passes with one check.
  * - A call that close() interrupts fails with `stopped` instead of `cancelled`, which then always means that the caller aborted the call.
+ * - A request from inside a transaction's function is shown to that transaction (boundary.ts).
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
@@ -9,6 +10,8 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import { CALLS, type CallEvent } from '../common/tracing.js';
 import type { Backend } from './backend.js';
+import { isWatched, observed, observersOf } from './boundary.js';
+import { op } from './operations.js';
 
 function eventOf(operation: string, key: Bytes | undefined): CallEvent {
   return { operation, key: typeof key === 'object' ? textOf(key) : key };
@@ -34,6 +37,41 @@ function tracedPut<Result>(key: Bytes, result: Promise<Result> | undefined): Pro
 }
 
 export function wrapped(backend: Backend): Backend {
+  return withBoundary(traced(backend));
+}
+
+function withBoundary(backend: Backend): Backend {
+  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
+  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
+  return {
+    ...backend,
+    range: (request, call) =>
+      isWatched()
+        ? observed(backend, { success: [{ requestRange: request }] }, () => backend.range(request, call))
+        : backend.range(request, call),
+    txn: (request, call) =>
+      isWatched() ? observed(backend, request, () => backend.txn(request, call)) : backend.txn(request, call),
+    ...(remove && {
+      delete: (range, call) =>
+        isWatched()
+          ? observed(backend, { success: [{ requestDeleteRange: range }] }, () => remove(range, call))
+          : remove(range, call),
+    }),
+    ...(get && {
+      get: (key, call) => {
+        if (isWatched()) for (const observer of observersOf(backend)) observer.notice({ success: [op.get(key)] });
+        return get(key, call);
+      },
+    }),
+    // A put that the fast path declines comes back as a transaction.
+    ...(put && { put: (key, value, call) => (isWatched() ? undefined : put(key, value, call)) }),
+    ...(putIf && {
+      putIf: (key, modRevision, value, call) => (isWatched() ? undefined : putIf(key, modRevision, value, call)),
+    }),
+  };
+}
+
+function traced(backend: Backend): Backend {
   const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];

@@ -1,6 +1,7 @@
 /** Tests transact() under virtual time. transact-contract.ts has what holds at every store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Tx } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
 import { z } from 'zod';
 
@@ -21,10 +22,11 @@ test('callers of one key need at most two runs each, also of update()', async ()
 
 test('a compaction starts the function again, even if it catches the error', async () => {
   await using store = testStore();
+  const { kv } = store.another();
   let runs = 0;
   const seen = await store.transact(async (tx) => {
     await tx.get('a');
-    if (++runs === 1) await store.kv.compact((await store.kv.put('b', 'new')).revision);
+    if (++runs === 1) await kv.compact((await kv.put('b', 'new')).revision);
     return String((await tx.get('b').catch(() => undefined))?.value);
   });
   assert.deepEqual([runs, seen], [2, 'new']);
@@ -71,4 +73,36 @@ test('a value that is put back is not transformed twice by its schema', async ()
     /second time/,
   );
   assert.deepEqual(await price.get(), { cents: 500 });
+});
+
+test("no reader of a typed value gets the schema's own default object", async () => {
+  await using store = testStore();
+  const Customer = z.object({ wallet: z.object({ cards: z.array(z.string()) }).default({ cards: [] }) }).readonly();
+  const ada = store.value('customers/ada', Customer);
+  await ada.put({});
+  const cache = await store.cache({ prefix: 'customers/' }, Customer);
+  for (const customer of [await store.transact((tx) => tx.get(ada)), await ada.get(), ...cache.values()]) {
+    assert.ok(Object.isFrozen(customer));
+    assert.equal(customer?.wallet.cards.push('card'), 1);
+  }
+});
+
+test('tx takes only what a typed value takes', async () => {
+  await using store = testStore();
+  const account = store.value('account', z.object({ owner: z.string(), cents: z.number() }));
+  await account.put({ owner: 'ada', cents: 0 });
+  const partial = { cents: 1 };
+  const misfits: readonly ((tx: Tx) => unknown)[] = [
+    // @ts-expect-error: a field is missing.
+    (tx) => tx.put(account, partial),
+    // @ts-expect-error: null is no record.
+    (tx) => tx.put(account, null),
+    // @ts-expect-error: a field is missing.
+    (tx) => tx.update(account, () => partial),
+    // @ts-expect-error: a plain key has no type to change.
+    (tx) => tx.update('account', String),
+  ];
+  for (const misfit of misfits) await assert.rejects(store.transact(misfit), { kind: 'invalid' });
+  const [typed, plain] = await store.transact((tx) => tx.getMany([account, 'account']));
+  assert.deepEqual([typed?.owner, plain?.version], ['ada', 1]);
 });

@@ -9,6 +9,7 @@ import { StoreError } from '../../common/errors.js';
 import { wholeTextOf } from '../../common/records.js';
 import type { Operation } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
+import { unwatched } from '../../store/boundary.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 
@@ -39,7 +40,8 @@ export async function register(store: BasicStore, name: string, call: CallOption
   if (lately.names.has(name)) return;
   lately.names.add(name);
   try {
-    await commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call);
+    // A transaction's function gets here through prepare(), which is no slip.
+    await unwatched(() => commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call));
   } catch (error) {
     if (error instanceof StoreError && error.kind === 'denied') lately.untilMs = nowMs + AGAIN_DENIED_MS;
     else lately.names.delete(name);

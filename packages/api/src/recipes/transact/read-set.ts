@@ -1,10 +1,12 @@
 /** The reads of one run of a transaction's function. All see one revision, and become the conditions of the commit. */
-import { contains, type Span, spanOf } from '../../arguments/key-order.js';
+import { contains, isOneKey, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
 import type { KeyRange } from '../../arguments/selection.js';
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
-import { idOf, textOfId } from '../../common/octets.js';
+import { textOfId } from '../../common/key-texts.js';
+import { idOf } from '../../common/octets.js';
 import type { Backend, Condition, KeyValue, RangeResult } from '../../store/backend.js';
+import { unwatched } from '../../store/boundary.js';
 import { readKeys } from '../../store/kv.js';
 import { when } from '../../store/operations.js';
 
@@ -32,12 +34,16 @@ export class ReadSet {
     this.#revision = revision;
   }
 
-  async keys(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
+  get revision(): number {
+    return this.#revision;
+  }
+
+  async keys(keys: readonly Uint8Array[], isGuarded: boolean): Promise<readonly (KeyValue | undefined)[]> {
     if (keys.length === 0) return [];
     const { found } = await this.#atRevision((revision) =>
       readKeys(this.#backend, keys, { revision, ...this.#left() }),
     );
-    for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
+    if (isGuarded) for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
     return found;
   }
 
@@ -60,6 +66,14 @@ export class ReadSet {
   /** Conditions that are all true only while every read would still give the same result. */
   get conditions(): readonly Condition[] {
     return [...this.#keys.values(), ...Array.from(this.#ranges.values(), ({ condition }) => condition)];
+  }
+
+  /** Whether a write in the span could fail the commit. */
+  guards(span: Span): boolean {
+    const hasKey = isOneKey(span)
+      ? this.#keys.has(span.start)
+      : [...this.#keys.keys()].some((id) => contains(span, id));
+    return hasKey || [...this.#ranges.values()].some(({ condition }) => overlaps(spanOf(condition), span));
   }
 
   /** Returns a name for each key and range that was read and that the transaction changes. Transactions that share a name conflict. */
@@ -103,7 +117,7 @@ export class ReadSet {
     read: (revision: number) => Promise<Result>,
   ): Promise<Result> {
     while (this.#firstRead !== undefined) await this.#firstRead;
-    const reading = read(this.#revision);
+    const reading = unwatched(() => read(this.#revision));
     if (this.#revision === 0) {
       const ended = (revision: number): void => {
         this.#revision = revision;

@@ -7,29 +7,38 @@ import { type Bounds, bounded, budget } from '../../common/bounds.js';
 import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
 import { invalid, isTooLarge, messageOf, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
-import { textOfId } from '../../common/octets.js';
+import { listed, textOfId } from '../../common/key-texts.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
+import { withRefusedKey } from '../../store/refused-keys.js';
 import { COMMIT, type CommitOptions } from '../../store/txn.js';
 import type { FirstWrite, GuardedResult, Guards, Transaction } from '../../store/writes.js';
+import { DirectCalls } from './direct-calls.js';
 import { ReadSet } from './read-set.js';
+import { KeyUses } from './slips.js';
 import { Tx } from './tx.js';
 import { WriteSet } from './write-set.js';
+
+export interface TransactOptions extends CommitOptions {
+  /**
+   * Idempotency key. For at least ten minutes after a call has written, every transact() with this id returns that call's result from its
+   * JSON, and does not run its function. The keys play no part, so each step of a request needs an id of its own.
+   */
+  readonly once?: string;
+}
 
 type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
 
 /** The deadline at a store that has no default of its own. */
 const DEADLINE_MS = 10_000;
-/** The most keys and ranges that an error lists. */
-const LISTED_MAX = 3;
 const UNAWAITED =
-  "the transaction's function has ended before one of its reads, so nothing was written: await every read";
+  "the transaction's function has ended before one of its reads, so nothing was written through tx: await every read and update";
 
 /** Implements Store.transact(). */
 export async function transact<Result>(
   store: BasicStore,
   given: Work<Result>,
-  options?: CommitOptions,
+  options?: TransactOptions,
 ): Promise<Result> {
   const work = checks.callback<Work<Result>>()('the function', given);
   const taken = checks.optionsOf('transact', options, COMMIT);
@@ -39,7 +48,7 @@ export async function transact<Result>(
     return await BasicStore.writesOf(store).contention.run(call);
   } catch (cause) {
     if (!isOutOfTime(cause, call.left()) || (cause as StoreError).outcome === 'unknown') throw cause;
-    const message = `the transaction has not committed within ${deadlineMs} ms, so nothing was written`;
+    const message = `the transaction has not committed within ${deadlineMs} ms, so nothing was written through tx`;
     throw new StoreError('timeout', 'rejected', message, { cause });
   }
 }
@@ -48,6 +57,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   readonly left: () => Bounds;
   readonly #store: BasicStore;
   readonly #work: Work<Result>;
+  readonly #direct: DirectCalls;
   readonly #guards: Guards;
   readonly #deadlineMs: number | undefined;
   /** The reads of the last three runs, newest first. The deadline may have cut the newest short. */
@@ -58,10 +68,11 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
    */
   readonly #scope: Transaction['scope'];
 
-  constructor(store: BasicStore, work: Work<Result>, options: CommitOptions) {
+  constructor(store: BasicStore, work: Work<Result>, options: TransactOptions) {
     const { fence, once } = options;
     this.#store = store;
     this.#work = work;
+    this.#direct = new DirectCalls(BasicStore.backendOf(store), work);
     this.#guards = { ...(fence && { fence }), ...(once !== undefined && { once: `transact ${once}` }) };
     this.#scope = once === undefined ? undefined : [op.put(once, '')];
     this.#deadlineMs = options.deadlineMs;
@@ -72,14 +83,17 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     // The function reads at the revision of this lookup, so it never sees the writes of an earlier call with its own id.
     const { revision, first } = await this.#lookUp();
     if (first !== undefined) return savedResultOf(first) as Result;
-    const [reads, writes] = [new ReadSet(BasicStore.backendOf(this.#store), this.left, revision), new WriteSet()];
+    const backend = BasicStore.backendOf(this.#store);
+    const [reads, writes] = [new ReadSet(backend, this.left, revision), new WriteSet()];
     this.#runs = [reads, ...this.#runs.slice(0, 2)];
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
-      ran = await bounded(this.#store.clock, this.left(), 'rejected', async () => ({
-        result: await this.#run(new Tx(reads, writes)),
-        success: await writes.operations(),
-      }));
+      ran = await this.#direct.during(reads, () =>
+        bounded(this.#store.clock, this.left(), 'rejected', async () => ({
+          result: await this.#run(new Tx(reads, writes, new KeyUses(backend))),
+          success: await writes.operations(),
+        })),
+      );
     } catch (error) {
       if (reads.isCompacted) return CONFLICT;
       throw error;
@@ -87,15 +101,20 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     const { result, success } = ran;
     if (reads.isCompacted) return CONFLICT;
     if (success.length === 0) return result;
-    if (!mayCommit(reads.contended((span) => writes.changes(span)))) return CONFLICT;
+    if (!mayCommit(reads.contended((span) => writes.changes(span)))) return this.#conflict(reads);
     const note = this.#scope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
     const commit = await this.#commit({ compare: reads.conditions, success, failure: [], note, scope: this.#scope });
     if (commit.first !== undefined) return savedResultOf(commit.first) as Result;
-    return commit.succeeded ? result : CONFLICT;
+    return commit.succeeded ? result : this.#conflict(reads);
+  }
+
+  #conflict(reads: ReadSet): typeof CONFLICT {
+    this.#direct.checkRepeatable(reads);
+    return CONFLICT;
   }
 
   refusal(busy: string | undefined): StoreError {
-    const message = `the transaction cannot commit within ${this.#deadlineMs} ms, so nothing was written`;
+    const message = `the transaction cannot commit within ${this.#deadlineMs} ms, so nothing was written through tx`;
     return new StoreError('conflict', 'rejected', `${message}: ${this.#obstacle(busy)}`);
   }
 
@@ -137,7 +156,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     try {
       return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.left() });
     } catch (cause) {
-      if (!isTooLarge(cause)) throw cause;
+      if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
       const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
       const allowed =
         'by default 1.5 MiB, and 1,024 of each at a server, 128 at etcd and quorate-etcd, or 16,384 embedded';
@@ -145,12 +164,6 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
       throw new StoreError('request-too-large', 'invalid', message, { cause });
     }
   }
-}
-
-function listed(names: readonly string[]): string {
-  const distinct = [...new Set(names)];
-  const rest = distinct.length > LISTED_MAX ? ` and ${distinct.length - LISTED_MAX} more` : '';
-  return distinct.slice(0, LISTED_MAX).join(', ') + rest;
 }
 
 function savedResultOf({ note }: FirstWrite): unknown {

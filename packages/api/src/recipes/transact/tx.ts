@@ -14,14 +14,24 @@ import { invalid, messageOf } from '../../common/errors.js';
 import { idOf } from '../../common/octets.js';
 import type { KeyValue, Operation } from '../../store/backend.js';
 import { RANGE, type RangeOptions } from '../../store/kv-options.js';
-import { checkLifetime, PUT, type PutSettings } from '../../store/operations.js';
+import { checkLifetime, hasLifetime, PUT, type PutSettings } from '../../store/operations.js';
 import { checkedOperation } from '../../store/txn.js';
 import { Value, type ValueParts } from '../value.js';
 import type { ReadPage, ReadSet } from './read-set.js';
+import type { KeyUses } from './slips.js';
 import { keyValueOf, type WriteSet } from './write-set.js';
+
+export interface TxReadOptions {
+  /** With false, the function does not run again if what it has read here changes before the commit. Default: true. */
+  readonly guard?: boolean;
+}
+
+/** The result of reading a typed value, or a plain key. */
+export type TxRead<Key> = Key extends { get(): Promise<infer Output> } ? Output : KeyValue | undefined;
 
 export interface TxRangeOptions
   extends SelectionOptions,
+    TxReadOptions,
     Pick<RangeOptions, 'limit' | 'descending' | 'after' | 'keysOnly'> {}
 
 export interface TxRangeResult {
@@ -34,7 +44,9 @@ export interface TxRangeResult {
 
 export type TxPutOptions = Omit<PutSettings, 'previous'>;
 
+const TX_READ: Table<TxReadOptions> = { guard: checks.flag };
 const TX_RANGE: Table<TxRangeOptions> = {
+  ...TX_READ,
   ...SELECTION,
   limit: RANGE.limit,
   descending: RANGE.descending,
@@ -43,17 +55,21 @@ const TX_RANGE: Table<TxRangeOptions> = {
 };
 const TX_PUT: Table<TxPutOptions> = { lease: PUT.lease, keepLease: PUT.keepLease, ttlMs: PUT.ttlMs };
 
-/** Reads and writes within `store.transact()`. Each method that takes a key also takes a typed value from `store.value()`. */
+/** Reads and writes within `store.transact()`. get(), getMany(), put() and delete() take keys, or typed values from `store.value()`. */
 export class Tx {
   readonly #reads: ReadSet;
   readonly #writes: WriteSet;
   /** The last read of each typed value with a schema. */
   readonly #typedReads = new Map<string, KeyValue | undefined>();
+  readonly #uses: KeyUses;
+  /** The newest update() of each key. */
+  readonly #updates = new Map<string, Promise<unknown>>();
   #pendingReads = 0;
   #hasEnded = false;
 
   /** Created by Store.transact(). @internal */
-  constructor(reads: ReadSet, writes: WriteSet) {
+  constructor(reads: ReadSet, writes: WriteSet, uses: KeyUses) {
+    this.#uses = uses;
     this.#reads = reads;
     this.#writes = writes;
   }
@@ -65,39 +81,63 @@ export class Tx {
   }
 
   /** Reads one key. */
-  get(key: Bytes): Promise<KeyValue | undefined>;
-  get<Input, Output, Absent>(value: Value<Input, Output, Absent>): Promise<Output | Absent>;
-  get(key: unknown): Promise<unknown> {
-    return this.#reading(async () => (await this.#getMany([key]))[0]);
+  get(key: Bytes, options?: TxReadOptions): Promise<KeyValue | undefined>;
+  get<Input, Output, Absent>(value: Value<Input, Output, Absent>, options?: TxReadOptions): Promise<Output | Absent>;
+  get(key: unknown, options?: TxReadOptions): Promise<unknown> {
+    return this.#reading(async () => (await this.#getMany([key], checks.optionsOf('get', options, TX_READ)))[0]);
   }
 
   /** Reads several keys with few requests. The results are in the order of the keys. */
-  getMany(keys: readonly Bytes[]): Promise<(KeyValue | undefined)[]>;
-  getMany<const Values extends readonly { get(): Promise<unknown> }[]>(
+  getMany(keys: readonly Bytes[], options?: TxReadOptions): Promise<(KeyValue | undefined)[]>;
+  getMany<const Values extends readonly (Bytes | { get(): Promise<unknown> })[]>(
     values: Values,
-  ): Promise<{ -readonly [At in keyof Values]: Awaited<ReturnType<Values[At]['get']>> }>;
-  getMany(keys: readonly unknown[]): Promise<unknown[]> {
-    return this.#reading(() => this.#getMany(keys));
+    options?: TxReadOptions,
+  ): Promise<{ -readonly [At in keyof Values]: TxRead<Values[At]> }>;
+  getMany(keys: readonly unknown[], options?: TxReadOptions): Promise<unknown[]> {
+    return this.#reading(() => this.#getMany(keys, checks.optionsOf('getMany', options, TX_READ)));
   }
 
   /** Reads a range in the order of its keys. The function runs again if a key is added, changed or deleted in the part that was read. */
   range<Given extends Selecting<Given, TxRangeOptions>>(options?: Given): Promise<TxRangeResult> {
     return this.#reading(async () => {
       const taken = checks.optionsOf<TxRangeOptions>('range', options, TX_RANGE);
-      const { limit = 0, descending = false, keysOnly = false, after } = taken;
+      const { limit = 0, descending = false, keysOnly = false, guard = true, after } = taken;
       const range = rangeAfter(readRangeOf('range', taken), after as Uint8Array | undefined, descending);
       // One key beyond the limit decides `more`, and is guarded like the others.
       const keyValues =
-        range === undefined ? [] : await this.#page(range, { limit: limit && limit + 1, descending, keysOnly });
+        range === undefined ? [] : await this.#page(range, { limit: limit && limit + 1, descending, keysOnly }, guard);
       if (limit === 0 || keyValues.length <= limit) return { keyValues, more: false, count: keyValues.length };
       const page = { keyValues: keyValues.slice(0, limit), more: true };
       return Object.defineProperty(page, 'count', { get: refuseCount }) as typeof page & TxRangeResult;
     });
   }
 
-  /** Writes a value at the commit. */
+  /**
+   * Reads a typed value, writes the result of `change(old)` at the commit, and returns the new value. The key keeps its expiry, unless the
+   * options set another. Updates of one key run in the order of their calls, also in `Promise.all()`. Rejects if the key does not exist
+   * and has no initial value.
+   */
+  update<Input, Output, Absent>(
+    value: Value<Input, Output, Absent>,
+    change: (old: NoInfer<Output>) => NoInfer<Input> | PromiseLike<NoInfer<Input>>,
+    options?: TxPutOptions,
+  ): Promise<Output> {
+    return this.#reading(() => {
+      const typed = Value.partsOf(value);
+      if (typed === undefined) throw checks.wrong('value', value, 'a typed value, such as store.value(key).json()');
+      const make = checks.callback<(old: unknown) => unknown>()('change', change);
+      const settings = checks.optionsOf('update', options, TX_PUT);
+      checkLifetime(settings);
+      const run = (): Promise<unknown> => this.#update(typed, make, settings);
+      const updating = this.#updates.get(idOf(typed.key))?.then(run, run) ?? run();
+      this.#updates.set(idOf(typed.key), updating);
+      return updating as Promise<Output>;
+    });
+  }
+
+  /** Writes a value at the commit. Without options, a key that had an expiry loses it. */
   put(key: Bytes, value: Bytes, options?: TxPutOptions): void;
-  put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: Input, options?: TxPutOptions): void;
+  put<Input, Output, Absent>(key: Value<Input, Output, Absent>, value: NoInfer<Input>, options?: TxPutOptions): void;
   put(target: unknown, given: unknown, options?: TxPutOptions): void {
     this.#checkOpen();
     const settings = checks.optionsOf('put', options, TX_PUT);
@@ -106,19 +146,39 @@ export class Tx {
     const value = typed === undefined ? Promise.resolve(checks.bytes('value', given)) : this.#encode(typed, given);
     // A schema's refusal fails the commit, which awaits the value only later.
     value.catch(() => {});
-    this.#writes.write({ key: typed?.key ?? checks.key('key', target), value, settings });
+    const key = typed?.key ?? checks.key('key', target);
+    this.#writes.write({ key, value, settings });
+    this.#uses.notePut(idOf(key), settings);
   }
 
   /** Deletes one key at the commit. */
   delete<Input, Output, Absent>(key: Bytes | Value<Input, Output, Absent>): void {
     this.#checkOpen();
-    this.#writes.write({ key: Value.partsOf(key)?.key ?? checks.key('key', key) });
+    const bytes = Value.partsOf(key)?.key ?? checks.key('key', key);
+    this.#writes.write({ key: bytes });
+    this.#uses.noteDeletion(idOf(bytes));
   }
 
   /** Adds operations to the commit, such as `op.increment()` or a prepared job. The function cannot read the keys that they change afterwards. */
   do(...operations: readonly Operation[]): void {
     this.#checkOpen();
     this.#writes.add(operations.map(checkedOperation));
+  }
+
+  async #update(typed: ValueParts, change: (old: unknown) => unknown, given: TxPutOptions): Promise<unknown> {
+    const { key } = typed;
+    const [own] = this.#writes.seenBy({ key });
+    const [found] = (await this.#getMany([key], {})) as (KeyValue | undefined)[];
+    const { next, written } = await typed.changed(found, change);
+    if (this.#writes.seenBy({ key })[0] !== own) {
+      const advice = 'await the update first, or use tx.update() for both';
+      throw invalid(`${textOf(key)} was written during its tx.update(), so one write would be lost: ${advice}`);
+    }
+    const mayExpire = found !== undefined && (own !== undefined || found.lease !== 0n);
+    const settings = mayExpire && !hasLifetime(given) ? { keepLease: true } : given;
+    this.#writes.write({ key, value: Promise.resolve(ownBytes(next)), settings });
+    this.#uses.notePut(idOf(key), settings);
+    return written;
   }
 
   /** A value that was read and is put back gets the check of update(), so that a schema does not transform a field twice. */
@@ -136,26 +196,32 @@ export class Tx {
     return ownBytes(encoded);
   }
 
-  async #getMany(targets: readonly unknown[]): Promise<unknown[]> {
+  async #getMany(targets: readonly unknown[], { guard = true }: TxReadOptions): Promise<unknown[]> {
     if (!Array.isArray(targets)) throw checks.wrong('keys', targets, 'a list of keys');
     const wanted = Array.from(targets, (target) => {
       const typed = Value.partsOf(target);
       const key = typed?.key ?? checks.bytes('key', target);
+      const id = idOf(key);
+      this.#uses.noteRead(id, guard);
       // The empty key never exists, like a deleted one.
-      return { typed, key, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
+      return { typed, key, id, write: key.length === 0 ? { key } : this.#writes.seenBy({ key })[0] };
     });
-    const stored = await this.#reads.keys(wanted.filter(({ write }) => write === undefined).map(({ key }) => key));
+    const stored = await this.#reads.keys(
+      wanted.filter(({ write }) => write === undefined).map(({ key }) => key),
+      guard,
+    );
     const results: unknown[] = [];
     let next = 0;
-    for (const { typed, write } of wanted) {
+    for (const { typed, id, write } of wanted) {
       const found = write === undefined ? stored[next++] : await keyValueOf(write);
-      if (typed?.checkUpdate !== undefined) this.#typedReads.set(idOf(typed.key), found);
+      this.#uses.noteFound(id, found);
+      if (typed?.checkUpdate !== undefined) this.#typedReads.set(id, found);
       results.push(typed === undefined ? found : await typed.decode(found));
     }
     return results;
   }
 
-  async #page(range: KeyRange, page: ReadPage): Promise<readonly KeyValue[]> {
+  async #page(range: KeyRange, page: ReadPage, isGuarded: boolean): Promise<readonly KeyValue[]> {
     const { limit, descending, keysOnly } = page;
     const writes = this.#writes.seenBy(range);
     const deletions = writes.filter(({ value }) => value === undefined).length;
@@ -166,6 +232,12 @@ export class Tx {
     const seen = (descending ? ids.toReversed() : ids)
       .flatMap((id) => merged.get(id) ?? [])
       .slice(0, limit || undefined);
+    for (const found of seen) {
+      const id = idOf(found.key);
+      this.#uses.noteRead(id, isGuarded);
+      this.#uses.noteFound(id, found);
+    }
+    if (!isGuarded) return seen;
     const last = seen[limit - 1]?.key;
     const part = last === undefined ? range : rangeThrough(range, last, descending);
     const span = spanOf(part);

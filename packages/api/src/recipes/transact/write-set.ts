@@ -1,11 +1,11 @@
 /** The writes of one run of a transaction's function. They stay in this process until the commit. */
 import { ownBytes } from '../../arguments/checks.js';
-import { contains, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
+import { contains, isOneKey, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
 import { textOf } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
 import { idOf, octets } from '../../common/octets.js';
 import type { Condition, KeyValue, Operation } from '../../store/backend.js';
-import { changedBy } from '../../store/markers.js';
+import { spansChangedBy } from '../../store/markers.js';
 import { op, type PutSettings, putOf } from '../../store/operations.js';
 
 /** The last put or deletion of a key. A commit may write each key only once. */
@@ -22,6 +22,8 @@ export class WriteSet {
   readonly #operations: Operation[] = [];
   readonly #unknownKeys = new Set<string>();
   readonly #unknownRanges: Span[] = [];
+  /** For each incremented key, the position of its operation. */
+  readonly #increments = new Map<string, number>();
 
   write(write: Write): void {
     const id = idOf(write.key);
@@ -33,11 +35,11 @@ export class WriteSet {
   }
 
   add(operations: readonly Operation[]): void {
-    const changed = changedBy(operations).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
+    const changed = spansChangedBy(operations);
     // The store checks an operation's conditions before it applies any write of the commit.
     const [clash] = [...changed, ...operations.flatMap(conditionsOf).map(spanOf)].flatMap((span) => this.#within(span));
     if (clash !== undefined) throw mixed(clash.key);
-    for (const operation of operations) this.#operations.push(operation);
+    for (const operation of operations) this.#addOne(operation);
     for (const span of changed) {
       if (isOneKey(span)) this.#unknownKeys.add(span.start);
       else this.#unknownRanges.push(span);
@@ -64,6 +66,22 @@ export class WriteSet {
     return [...own, ...this.#operations];
   }
 
+  /** A commit may write a key only once, so increments of one key become one. Only the first can create the key, so its `ttlMs` counts. */
+  #addOne(operation: Operation): void {
+    const { key, change, value } = operation.requestPut ?? {};
+    if (change === 'INCREMENT' && key !== undefined && value !== undefined) {
+      const at = this.#increments.get(idOf(key)) ?? this.#operations.length;
+      this.#increments.set(idOf(key), at);
+      const first = this.#operations[at]?.requestPut;
+      if (first?.value !== undefined) {
+        const sum = Number(textOf(first.value)) + Number(textOf(value));
+        this.#operations[at] = op.increment(key, sum, { ttlMs: first.ttlMs });
+        return;
+      }
+    }
+    this.#operations.push(operation);
+  }
+
   #within(span: Span): readonly Write[] {
     const ids = isOneKey(span) ? [span.start] : [...this.#writes.keys()].filter((id) => contains(span, id));
     return ids.flatMap((id) => this.#writes.get(id) ?? []);
@@ -80,10 +98,6 @@ export async function keyValueOf({ key, value, settings }: Write, keysOnly = fal
   if (value === undefined) return undefined;
   const copies = { key: octets(ownBytes(key)), value: octets(ownBytes(keysOnly ? '' : await value)) };
   return { ...copies, createRevision: 0, modRevision: 0, version: 0, lease: settings?.lease ?? 0n };
-}
-
-function isOneKey({ start, end }: Span): boolean {
-  return end === `${start}\0`;
 }
 
 function conditionsOf({ requestTxn }: Operation): readonly Condition[] {

@@ -1,0 +1,84 @@
+/** Warnings of calls in a transaction's function that are probably wrong. They are no errors, because a program may mean them. */
+import { textOfId } from '../../common/key-texts.js';
+import type { Backend, KeyValue } from '../../store/backend.js';
+import { BasicStore } from '../../store/basic-store.js';
+import { hasLifetime, type PutSettings } from '../../store/operations.js';
+
+const SLIPS = {
+  nested: () => 'calls transact() again, which reads and commits on its own: pass tx to the helper',
+  read: (key: string) =>
+    `reads ${key} past tx, so the commit does not notice a change: use tx.get() or tx.range(), and pass tx to helpers`,
+  write: (key: string) =>
+    `writes ${key} past tx. That write is never undone, and is repeated with the function: use tx.put() or tx.do(), and pass tx to helpers`,
+  overwritten: (key: string) =>
+    `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), also in Promise.all()`,
+  permanent: (key: string) =>
+    `puts ${key} back without its lease, so the key no longer expires: use tx.update(), or pass ttlMs or keepLease`,
+  unguarded: (key: string) =>
+    `writes ${key} after reading it with guard: false, so it may overwrite another write: use tx.update()`,
+} as const;
+
+type Slip = keyof typeof SLIPS;
+
+const warned = new WeakMap<Backend, Set<Slip>>();
+
+/** Warns once for each store and kind of slip. `id` is the key's. */
+export function warnOf(backend: Backend, slip: Slip, id: string = ''): void {
+  const known = warned.get(backend) ?? new Set();
+  if (known.has(slip)) return;
+  warned.set(backend, known.add(slip));
+  const text = `a transaction's function ${SLIPS[slip](textOfId(id))}`;
+  if (globalThis.process?.emitWarning === undefined) console.warn(text);
+  else process.emitWarning(text, { code: 'QUORATE_TRANSACTION' });
+}
+
+/** Turns off a store's warnings, for the simulator. */
+export function muteSlips(store: BasicStore): void {
+  warned.set(BasicStore.backendOf(store), new Set(Object.keys(SLIPS) as Slip[]));
+}
+
+interface Use {
+  /** The number of reads that have begun since the last put. */
+  reads: number;
+  /** Whether a put has outdated another read than its own. */
+  hasStaleRead: boolean;
+  hasLease: boolean;
+  isGuarded: boolean;
+}
+
+/** Compares each put of one run with the earlier reads of its key. */
+export class KeyUses {
+  readonly #backend: Backend;
+  readonly #uses = new Map<string, Use>();
+
+  constructor(backend: Backend) {
+    this.#backend = backend;
+  }
+
+  noteRead(id: string, isGuarded: boolean): void {
+    const use = this.#uses.get(id) ?? { reads: 0, hasStaleRead: false, hasLease: false, isGuarded };
+    use.reads += 1;
+    use.isGuarded ||= isGuarded;
+    this.#uses.set(id, use);
+  }
+
+  noteFound(id: string, found: KeyValue | undefined): void {
+    const use = found !== undefined && found.lease !== 0n ? this.#uses.get(id) : undefined;
+    if (use !== undefined) use.hasLease = true;
+  }
+
+  notePut(id: string, settings: PutSettings): void {
+    const use = this.#uses.get(id);
+    if (use === undefined) return;
+    if (use.reads === 0 && use.hasStaleRead) warnOf(this.#backend, 'overwritten', id);
+    if (use.hasLease && !hasLifetime(settings)) warnOf(this.#backend, 'permanent', id);
+    if (!use.isGuarded) warnOf(this.#backend, 'unguarded', id);
+    use.hasStaleRead ||= use.reads > 1;
+    use.reads = 0;
+  }
+
+  /** A put after a deletion makes a new key, which owes nothing to the earlier reads. */
+  noteDeletion(id: string): void {
+    this.#uses.delete(id);
+  }
+}

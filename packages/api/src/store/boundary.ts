@@ -1,0 +1,86 @@
+/**
+ * Finds out whether a request comes from inside a transaction's function. A browser has no AsyncLocalStorage, and never finds out.
+ *
+ * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only while a function is watched.
+ */
+import type * as AsyncHooks from 'node:async_hooks';
+import type { MessageInit, TxnRequest } from '@quorate/proto';
+import type { Backend, DeleteResult, TxnResult } from './backend.js';
+
+/** The result of any request. */
+export type Sent = Partial<TxnResult & DeleteResult>;
+
+export interface Observer {
+  /** Sees a request before it is sent, and throws to refuse it. May return a function that receives the result. */
+  notice(request: MessageInit<TxnRequest>): ((result: Sent) => void) | undefined;
+}
+
+interface Scope {
+  /** Identifies the store, because all wrappers of a backend have the same signal. */
+  readonly closed: AbortSignal;
+  readonly outer: Scope | undefined;
+  /** Undefined once the function has ended. Timers and sockets that it has made keep the scope. */
+  observer: Observer | undefined;
+}
+
+const hooks = globalThis.process?.getBuiltinModule?.('node:async_hooks') as typeof AsyncHooks | undefined;
+const scopes = hooks && new hooks.AsyncLocalStorage<Scope | undefined>();
+let openScopes = 0;
+
+/** Only the implementation that hooks into every promise has this method. */
+export const IS_WATCHING_COSTLY: boolean = scopes !== undefined && '_enable' in scopes;
+
+/** Returns the innermost function that still runs. Skipping the others keeps a loop of transactions from building a chain. */
+function currentScope(): Scope | undefined {
+  let scope = openScopes === 0 ? undefined : scopes?.getStore();
+  while (scope !== undefined && scope.observer === undefined) scope = scope.outer;
+  return scope;
+}
+
+/** Runs `work`, and shows the observer each request that `work` makes to this store before it settles. */
+export async function watched<Result>(
+  { closed }: Backend,
+  observer: Observer,
+  work: () => Promise<Result>,
+): Promise<Result> {
+  if (scopes === undefined) return await work();
+  const scope: Scope = { closed, outer: currentScope(), observer };
+  openScopes += 1;
+  try {
+    return await scopes.run(scope, work);
+  } finally {
+    scope.observer = undefined;
+    openScopes -= 1;
+    if (openScopes === 0 && IS_WATCHING_COSTLY) scopes.disable();
+  }
+}
+
+/** Runs requests that are right inside a function, such as the reads of `tx` itself. */
+export function unwatched<Result>(work: () => Result): Result {
+  return scopes !== undefined && isWatched() ? scopes.run(undefined, work) : work();
+}
+
+/** Whether the caller is inside a watched function of any store. */
+export function isWatched(): boolean {
+  return currentScope() !== undefined;
+}
+
+/** Returns the observers of this store's functions that the caller is inside. */
+export function observersOf({ closed }: Backend): readonly Observer[] {
+  const observers: Observer[] = [];
+  for (let scope = currentScope(); scope !== undefined; scope = scope.outer)
+    if (scope.closed === closed && scope.observer !== undefined) observers.push(scope.observer);
+  return observers;
+}
+
+/** Sends a request, unless an observer refuses it. */
+export async function observed<Result extends Sent>(
+  backend: Backend,
+  request: MessageInit<TxnRequest>,
+  send: () => Promise<Result>,
+): Promise<Result> {
+  const receivers = observersOf(backend).map((observer) => observer.notice(request));
+  const result = await unwatched(send);
+  for (const receive of receivers) receive?.(result);
+  return result;
+}

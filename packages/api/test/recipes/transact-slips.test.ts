@@ -1,0 +1,94 @@
+/** Tests which calls in a transaction's function cause a warning. transact-contract.ts has the calls that every store refuses. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { setImmediate as nextIteration } from 'node:timers/promises';
+import type { Tx, Value } from '@quorate/api';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+
+type Work = (tx: Tx, store: TestStore, sum: Value<number, number, never>) => Promise<unknown>;
+
+const added = (old: number): number => old + 1;
+
+/** Runs a function twice, and returns the warnings that name one of its keys. Other test files may share this process. */
+async function warningsOf(work: Work): Promise<readonly string[]> {
+  const warnings: string[] = [];
+  const listener = ({ message }: Error): unknown =>
+    /slips\/|transact\(\) again/.test(message) && warnings.push(message);
+  await using store = testStore();
+  await store.kv.put('slips/hold', '1', { ttlMs: 60_000 });
+  await nextIteration();
+  process.on('warning', listener);
+  try {
+    for (const _ of [1, 2])
+      await store.transact((tx) => work(tx, store, store.value('slips/sum').json({ initial: 0 })));
+    await store.clock.advance(10);
+  } finally {
+    process.off('warning', listener);
+  }
+  return warnings;
+}
+
+const SLIPS: readonly (readonly [RegExp, Work])[] = [
+  [/reads slips\/sum past tx/, async (tx, _, sum) => tx.put(sum, await sum.get())],
+  [/reads slips\/a past tx/, (_, store) => store.kv.getMany(['slips/a'])],
+  [/writes slips\/sum past tx/, (_, __, sum) => sum.put(1, { once: 'id' })],
+  [/writes slips\/mails.* past tx/, (_, store) => store.queue('slips/mails').add(1)],
+  [/transact\(\) again/, (_, store, sum) => store.transact((inner) => inner.get(sum))],
+  [/first write is lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
+  [/first write is lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
+  [/no longer expires/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
+  [/no longer expires/, async (tx) => (await tx.range()).keyValues.map(({ key }) => tx.put(key, '2'))],
+  [/guard: false/, async (tx, _, sum) => tx.put(sum, await tx.get(sum, { guard: false }))],
+];
+
+test('each kind of slip causes one warning', async () => {
+  for (const [expected, work] of SLIPS) {
+    const warnings = await warningsOf(work);
+    assert.equal(warnings.filter((text) => expected.test(text)).length, 1, `${expected}: ${warnings.join('\n')}`);
+  }
+});
+
+test('a right function causes no warning', async () => {
+  const warnings = await warningsOf(async (tx, store, sum) => {
+    for (const _ of [1, 2]) tx.put(sum, added(await tx.get(sum)));
+    await Promise.all([1, 2, 3].map(() => tx.update(sum, added)));
+    await tx.update(store.value('slips/hold').json<number>(), added);
+    tx.put('slips/hold', '1', { keepLease: false });
+    tx.do(await store.queue('slips/mails').prepare(1));
+    await store.another().kv.put('slips/elsewhere', '');
+  });
+  assert.deepEqual(
+    warnings.filter((text) => text.includes('slips/')),
+    [],
+  );
+});
+
+test('work that outlives a function, or runs beside it, is not inside it', async () => {
+  await using store = testStore();
+  let open!: () => void;
+  const gate = new Promise<void>((resolve) => (open = resolve));
+  const { later } = await store.transact(async (tx) => {
+    await tx.get('a');
+    return { later: gate.then(() => store.kv.increment('a')) };
+  });
+  const beside = gate.then(() => store.kv.increment('a'));
+  await store.transact(async (tx) => {
+    await tx.get('a');
+    open();
+    await Promise.all([later, beside]);
+  });
+  assert.equal(await store.value('a').json().get(), 2);
+});
+
+test('a slip that a function first makes after many calls is not repeated, and is refused from then on', async () => {
+  await using store = testStore();
+  const paid = store.value('paid').json({ initial: 0 });
+  const checkout = (slips: boolean): Promise<void> =>
+    store.transact(async (tx) => {
+      tx.put('order', String(await tx.get(paid)));
+      if (slips) await store.kv.increment('paid');
+    });
+  for (let call = 0; call < 110; call++) await checkout(false);
+  for (let call = 0; call < 110; call++) await assert.rejects(checkout(true), /write past tx/);
+  assert.ok((await paid.get()) <= 1);
+});
