@@ -4,7 +4,7 @@ import { z } from 'zod';
 const store = await open({ dir: './data' });
 const mails = store.queue<{ orderId: string }>('mails');
 
-const Order = z.object({ customer: z.string(), payment: z.string() });
+const Order = z.object({ customer: z.string().min(1), payment: z.string().min(1) });
 type Order = z.infer<typeof Order>;
 
 const lastNumber = store.value('last-order', z.number(), { initial: 0 });
@@ -15,9 +15,8 @@ const byCustomer = (customer: string) => `by-customer/${encodeURIComponent(custo
 function place(fields: Order): Promise<string> {
   return store.transact(async (tx) => {
     if (await tx.get(byPayment(fields.payment))) throw new Error('this payment has an order');
-    const number = (await tx.get(lastNumber)) + 1;
+    const number = await tx.update(lastNumber, (last) => last + 1);
     const id = String(number).padStart(8, '0'); // keys sort as text
-    tx.put(lastNumber, number);
     tx.put(order(id), fields);
     tx.put(byPayment(fields.payment), id);
     tx.put(byCustomer(fields.customer) + id, id);
