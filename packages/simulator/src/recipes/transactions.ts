@@ -3,22 +3,31 @@
  *
  * Each run that writes also puts a receipt, whose revision shows whether and when the run was committed, even if its response was lost.
  * The judge replays the committed runs one by one in that order. Each must read what it read in the cluster, and the last state must be the
- * store's.
+ * store's. A read without a guard may be outdated at the commit, but must agree with the run's other reads on one state.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
+import { muteSlips } from '@quorate/api/recipes/transact/slips';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 import type { Crew, ProgramEnvironment } from './crew.js';
 import { entriesOf } from './judges.js';
 
 const KEYS = 8;
+const SEPARATOR = ' | ';
 const RULE = 'serializable';
 
 type Step =
   | { readonly kind: 'put'; readonly key: string; readonly value: string }
   | { readonly kind: 'delete'; readonly key: string }
-  | { readonly kind: 'get'; readonly keys: readonly string[] }
-  | { readonly kind: 'range'; readonly after: string; readonly limit: number; readonly descending: boolean };
+  | { readonly kind: 'update'; readonly keys: readonly string[]; readonly value: string }
+  | { readonly kind: 'get'; readonly keys: readonly string[]; readonly guard: boolean }
+  | {
+      readonly kind: 'range';
+      readonly after: string;
+      readonly limit: number;
+      readonly descending: boolean;
+      readonly guard: boolean;
+    };
 
 interface Call {
   readonly steps: readonly Step[];
@@ -40,9 +49,13 @@ export function transact(setting: ProgramEnvironment): Crew {
     const call: Call = { steps, isReadOnly, runs: [], returned: [] };
     calls.push(call);
     const work = async (tx: Tx): Promise<number> => {
-      // The steps are not awaited one by one, so first reads are concurrent, and a read must not see a later write.
-      const reads = await Promise.all(steps.map((step) => perform(tx, step)));
-      const run = call.runs.push(reads.join(' | ')) - 1;
+      // Only updates are awaited one by one, so first reads are concurrent, and a read must not see a later write.
+      const reads: Promise<string>[] = [];
+      for (const step of steps) {
+        reads.push(perform(store, tx, step));
+        if (step.kind === 'update') await Promise.all(reads);
+      }
+      const run = call.runs.push((await Promise.all(reads)).join(SEPARATOR)) - 1;
       await setting.sleep(store, below(20));
       if (!isReadOnly) tx.put(`receipts/${id} ${run}`, '');
       return run;
@@ -53,6 +66,8 @@ export function transact(setting: ProgramEnvironment): Crew {
   return {
     processes: 3,
     program: async (store) => {
+      // Random steps make the slips that transact() warns of.
+      muteSlips(store);
       await all([callOnce(store), callOnce(store)]);
       if (below(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
     },
@@ -68,11 +83,13 @@ async function all(calls: readonly Promise<unknown>[]): Promise<void> {
 
 function drawStep(below: (bound: number) => number, value: string): Step {
   const key = (): string => `t/${below(KEYS)}`;
+  const [twice, guard] = [key(), below(4) > 0];
   const steps: readonly Step[] = [
+    { kind: 'update', keys: [twice, key(), twice].slice(below(3)), value },
     { kind: 'put', key: key(), value },
     { kind: 'delete', key: key() },
-    { kind: 'get', keys: [key(), key()].slice(below(2)) },
-    { kind: 'range', after: below(2) === 0 ? '' : key(), limit: below(3), descending: below(2) === 0 },
+    { kind: 'get', keys: [key(), key()].slice(below(2)), guard },
+    { kind: 'range', after: below(2) === 0 ? '' : key(), limit: below(3), descending: below(2) === 0, guard },
   ];
   return steps[below(steps.length)] as Step;
 }
@@ -81,11 +98,20 @@ function shown(found: KeyValue | undefined): string {
   return found === undefined ? '-' : String(found.value);
 }
 
-async function perform(tx: Tx, step: Step): Promise<string> {
-  if (step.kind === 'get') return (await tx.getMany(step.keys)).map(shown).join();
+/** The new value shows the old one, and stays short. */
+function updated(old: string, value: string): string {
+  return `${old.slice(-16)}+${value}`;
+}
+
+async function perform(store: Store, tx: Tx, step: Step): Promise<string> {
+  if (step.kind === 'update') {
+    const values = step.keys.map((key) => store.value(key).text({ initial: '' }));
+    return (await Promise.all(values.map((value) => tx.update(value, (old) => updated(old, step.value))))).join();
+  }
+  if (step.kind === 'get') return (await tx.getMany(step.keys, { guard: step.guard })).map(shown).join();
   if (step.kind === 'range') {
     const { after, limit, descending } = step;
-    const { keyValues, more } = await tx.range({ prefix: 't/', after, limit, descending });
+    const { keyValues, more } = await tx.range({ prefix: 't/', after, limit, descending, guard: step.guard });
     return `${keyValues.map(shown).join()} ${more}`;
   }
   if (step.kind === 'put') tx.put(step.key, step.value);
@@ -94,6 +120,8 @@ async function perform(tx: Tx, step: Step): Promise<string> {
 }
 
 function replay(model: Map<string, string>, step: Step): string {
+  if (step.kind === 'update')
+    return step.keys.map((key) => model.set(key, updated(model.get(key) ?? '', step.value)).get(key)).join();
   if (step.kind === 'get') return step.keys.map((key) => model.get(key) ?? '-').join();
   if (step.kind === 'range') {
     const { after, limit, descending } = step;
@@ -107,7 +135,12 @@ function replay(model: Map<string, string>, step: Step): string {
 }
 
 function readsOf(model: Map<string, string>, { steps }: Call): string {
-  return steps.map((step) => replay(model, step)).join(' | ');
+  return steps.map((step) => replay(model, step)).join(SEPARATOR);
+}
+
+function guardedIn(reads: string, { steps }: Call): string {
+  const parts = reads.split(SEPARATOR);
+  return steps.map((step, at) => ('guard' in step && !step.guard ? '' : parts[at])).join(SEPARATOR);
 }
 
 function judge(calls: readonly Call[], state: StoreState): void {
@@ -120,7 +153,8 @@ function judge(calls: readonly Call[], state: StoreState): void {
     require(!committed.has(id), RULE, () => `call ${id} was committed twice`);
     committed.set(id, run);
     const reads = readsOf(model, call);
-    require(reads === call.runs[run], RULE, () => `call ${id} has read ${call.runs[run]}, and its replay ${reads}`);
+    const isSame = guardedIn(reads, call) === guardedIn(call.runs[run] ?? '', call);
+    require(isSame, RULE, () => `call ${id} has read ${call.runs[run]}, and its replay ${reads}`);
     states.push(new Map(model));
   }
   const stored = entriesOf(state, 't/');
