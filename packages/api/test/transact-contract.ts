@@ -220,6 +220,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.deepEqual([a === b, a === c], [true, false]);
     await store.kv.put('app/ends/a', '', { ttlMs: 900_000 });
     assert.ok((await store.leases.timeToLive(b ?? 0n)).remainingSeconds <= 600);
+    assert.equal(await store.leases.keepAliveOnce(b ?? 0n), 600);
   });
 
   test('misuse of a transaction is named, and writes nothing', async () => {

@@ -8,7 +8,7 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { type Line, refusalDelayMs, Turns } from './turns.js';
+import { type Line, refusalDelayMs, TurnOrder } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
@@ -43,7 +43,7 @@ export function isOutOfTime(error: unknown, { deadlineMs = Infinity }: Bounds): 
 export class Contention {
   readonly #clock: Clock;
   readonly #random: () => number;
-  readonly #turns = new Turns();
+  readonly #turns = new TurnOrder();
 
   constructor(clock: Clock, random: () => number) {
     this.#clock = clock;

@@ -81,7 +81,7 @@ export interface Turn {
   readonly end: () => void;
 }
 
-export class Turns {
+export class TurnOrder {
   /** The lines that have callers. */
   readonly #lines = new Map<string | undefined, Line>();
   /** For each claimed name, the end of its last claim. */

@@ -8,11 +8,11 @@ import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Backend, DeleteResult, TxnResult } from './backend.js';
 
 /** The result of any request. */
-export type Sent = Partial<TxnResult & DeleteResult>;
+export type AnyResult = Partial<TxnResult & DeleteResult>;
 
 export interface Observer {
   /** Sees a request before it is sent, and throws to refuse it. May return a function that receives the result. */
-  notice(request: MessageInit<TxnRequest>): ((result: Sent) => void) | undefined;
+  notice(request: MessageInit<TxnRequest>): ((result: AnyResult) => void) | undefined;
 }
 
 interface Scope {
@@ -74,7 +74,7 @@ export function observersOf({ closed }: Backend): readonly Observer[] {
 }
 
 /** Sends a request, unless an observer refuses it. */
-export async function observed<Result extends Sent>(
+export async function observed<Result extends AnyResult>(
   backend: Backend,
   request: MessageInit<TxnRequest>,
   send: () => Promise<Result>,

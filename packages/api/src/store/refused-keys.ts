@@ -1,5 +1,5 @@
 /** Finds the key for which a store has refused a transaction. etcd's errors name none. */
-import { contains } from '../arguments/key-order.js';
+import { contains, type Span } from '../arguments/key-order.js';
 import { StoreError } from '../common/errors.js';
 import { listed, textOfId } from '../common/key-texts.js';
 import { idOf } from '../common/octets.js';
@@ -37,11 +37,13 @@ function leavesOf(operations: readonly Operation[]): readonly Operation[] {
   return operations.flatMap((one) => (one.requestTxn === undefined ? [one] : leavesOf(branchesOf(one).flat())));
 }
 
+function spansOf(operation: Operation, kind: keyof Operation): readonly Span[] {
+  return spansChangedBy(leavesOf([operation]).filter((leaf) => leaf[kind] !== undefined));
+}
+
 /** Returns the keys that one operation of a branch puts, and another puts or deletes. */
 function duplicatesIn(branch: readonly Operation[]): readonly string[] {
   const duplicates = branch.flatMap(branchesOf).flatMap(duplicatesIn);
-  const spansOf = (operation: Operation, kind: keyof Operation) =>
-    spansChangedBy(leavesOf([operation]).filter((leaf) => leaf[kind] !== undefined));
   const putAt = new Map<string, number>();
   for (const [at, operation] of branch.entries()) {
     for (const { start } of spansOf(operation, 'requestPut')) {

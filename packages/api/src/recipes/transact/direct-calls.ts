@@ -10,7 +10,14 @@ import { type Span, spanOf } from '../../arguments/key-order.js';
 import { invalid } from '../../common/errors.js';
 import { textOfId } from '../../common/key-texts.js';
 import type { Backend, Operation } from '../../store/backend.js';
-import { IS_WATCHING_COSTLY, isWatched, type Observer, observersOf, type Sent, watched } from '../../store/boundary.js';
+import {
+  type AnyResult,
+  IS_WATCHING_COSTLY,
+  isWatched,
+  type Observer,
+  observersOf,
+  watched,
+} from '../../store/boundary.js';
 import { spansChangedBy } from '../../store/markers.js';
 import type { ReadSet } from './read-set.js';
 import { warnOf } from './slips.js';
@@ -98,7 +105,7 @@ export class DirectCalls {
 }
 
 /** Returns the operations that have run, without the deletions that have found nothing. */
-function appliedBy({ success = [], failure = [] }: MessageInit<TxnRequest>, sent: Sent): readonly Operation[] {
+function appliedBy({ success = [], failure = [] }: MessageInit<TxnRequest>, sent: AnyResult): readonly Operation[] {
   if (sent.deleted === 0) return [];
   return (sent.succeeded === false ? failure : success).flatMap((operation, at) => {
     const result = sent.results?.[at];

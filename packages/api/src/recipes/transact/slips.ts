@@ -28,6 +28,7 @@ export function warnOf(backend: Backend, slip: Slip, id: string = ''): void {
   if (known.has(slip)) return;
   warned.set(backend, known.add(slip));
   const text = `a transaction's function ${SLIPS[slip](textOfId(id))}`;
+  // oxlint-disable-next-line no-console -- a browser has no other place for a warning
   if (globalThis.process?.emitWarning === undefined) console.warn(text);
   else process.emitWarning(text, { code: 'QUORATE_TRANSACTION' });
 }
