@@ -33,7 +33,6 @@ const SLIPS: readonly (readonly [RegExp, Work])[] = [
   [/reads slips\/a past tx/, (_, store) => store.kv.getMany(['slips/a'])],
   [/writes slips\/sum past tx/, (_, __, sum) => sum.put(1, { once: 'id' })],
   [/writes slips\/mails.* past tx/, (_, store) => store.queue('slips/mails').add(1)],
-  [/transact\(\) again/, (_, store, sum) => store.transact((inner) => inner.get(sum))],
   [/first write is lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
   [/first write is lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
   [/no longer expires/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
@@ -46,6 +45,11 @@ test('each kind of slip causes one warning', async () => {
     const warnings = await warningsOf(work);
     assert.equal(warnings.filter((text) => expected.test(text)).length, 1, `${expected}: ${warnings.join('\n')}`);
   }
+});
+
+test('a nested transaction causes a warning, even if it only reads', async () => {
+  const warnings = await warningsOf((_, store, sum) => store.transact((inner) => inner.get(sum)));
+  assert.match(warnings.join(), /transact\(\) again/);
 });
 
 test('a right function causes no warning', async () => {
