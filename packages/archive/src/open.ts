@@ -4,6 +4,7 @@ import type { Bucket } from './bucket/bucket.js';
 import {
   type CredentialSource,
   credentialSource,
+  type Doubt,
   defaultCredentials,
   withFileVariables,
 } from './bucket/credentials.js';
@@ -29,6 +30,8 @@ export interface OpenArchiveOptions {
   readonly env?: Environment;
   /** Makes requests patient, and hears why they wait. Without it, each request is one attempt. */
   readonly waiting?: (problem: string) => void;
+  /** Hears of credentials that may not be the intended ones. */
+  readonly warn?: (warning: string) => void;
 }
 
 /** Returns no keys for `none` and for undefined. */
@@ -46,26 +49,34 @@ async function readAuthorities(name: string): Promise<string> {
 }
 
 /** Files are read at once. A role's service is not asked yet, because its outage must not keep a member from starting. */
-async function openCredentials(s3: S3Settings, env: Environment, ca: string | undefined): Promise<CredentialSource> {
-  const named = credentialSource(s3, env);
+async function openCredentials(
+  s3: S3Settings,
+  env: Environment,
+  ca: string | undefined,
+  doubt: Doubt,
+): Promise<CredentialSource> {
+  const named = credentialSource(s3, env, doubt);
   const role =
     named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env, ca) : undefined;
+  if (role !== undefined && env['AWS_PROFILE'])
+    doubt(`the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} outranks AWS_PROFILE; set only one`);
   if (role !== undefined) return role;
-  const credentials = named ?? defaultCredentials(env);
+  const credentials = named ?? defaultCredentials(env, doubt);
   await credentials();
   return credentials;
 }
 
 async function openBucket(
   target: BackupTarget,
-  { mustExist = false, lastGeneration, env: given = process.env }: OpenArchiveOptions,
+  { mustExist = false, lastGeneration, warn, env: given = process.env }: OpenArchiveOptions,
 ): Promise<Bucket> {
-  const env = withFileVariables(given, target.s3?.variables);
+  const doubt: Doubt = (reason, id) => warn?.(id ? `signing with the access key ${id}: ${reason}` : reason);
+  const env = withFileVariables(given, target.s3?.variables, doubt);
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
   const { s3 = {} } = target;
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
-  const credentials = await openCredentials(s3, env, ca);
+  const credentials = await openCredentials(s3, env, ca, doubt);
   const { S3Bucket } = await import('./bucket/s3-bucket.js');
   return new S3Bucket(location, { credentials, ca });
 }

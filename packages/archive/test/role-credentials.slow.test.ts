@@ -45,11 +45,13 @@ async function mock(t: TestContext) {
   const endpoint = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const file = path.join(home, 'token');
   writeFileSync(file, 'first\n');
+  const warnings: string[] = [];
+  const warn = (warning: string): void => void warnings.push(warning);
   const open = async (env: Environment, s3: S3Settings = {}) =>
-    (await openArchive({ url: 's3://bucket/a', keyFile: 'none', s3: { endpoint, ...s3 } }, { env })).bucket;
+    (await openArchive({ url: 's3://bucket/a', keyFile: 'none', s3: { endpoint, ...s3 } }, { env, warn })).bucket;
   const web = { AWS_WEB_IDENTITY_TOKEN_FILE: file, AWS_ROLE_ARN: 'arn:role', AWS_ENDPOINT_URL_STS: endpoint };
   const agent = { AWS_CONTAINER_CREDENTIALS_FULL_URI: `${endpoint}/v1`, AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file };
-  return { state, home, file, open, web, agent };
+  return { state, warnings, home, file, open, web, agent };
 }
 
 test("a role's credentials are fetched once, at the first request, and sign it", async (t) => {
@@ -119,4 +121,32 @@ test('a role without a whole address is an invalid setting', () => {
     [{ AWS_CONTAINER_CREDENTIALS_FULL_URI: '/path' }, /must be an HTTP URL/],
   ] as const)
     assert.throws(() => roleCredentials(env), { kind: 'invalid-setting', message });
+});
+
+const section = (name: string, id: string): string =>
+  `[${name}]\naws_access_key_id = ${id}\naws_secret_access_key = x\n`;
+
+test('a key that may not be the intended one is named in one warning', async (t) => {
+  const { state, warnings, home, open } = await mock(t);
+  mkdirSync(path.join(home, '.aws'));
+  writeFileSync(path.join(home, '.aws', 'config'), '[profile ops]\nrole_arn = arn:role\nsource_profile = ops\n');
+  const key = { AWS_ACCESS_KEY_ID: 'used', AWS_SECRET_ACCESS_KEY: 'x' };
+  const [usual, personal] = [section('default', 'used') + section('personal', 'other'), { AWS_PROFILE: 'personal' }];
+  const cases: readonly (readonly [string, Environment, S3Settings, RegExp?])[] = [
+    [usual, {}, {}],
+    [usual, { AWS_SHARED_CREDENTIALS_FILE: '~/.aws/credentials' }, {}],
+    [usual, { AWS_PROFILE: 'missing' }, { credentialsFile: '~/.aws/credentials' }],
+    [usual, personal, { variables: key }, /key used: .* AWS_PROFILE is ignored/],
+    [usual, { ...personal, ...key }, {}, /key used: .* outranks AWS_PROFILE/],
+    [section('production', 'used'), {}, {}, /key used: the profile \[production\] .* is the only one/],
+    [section('default', 'older') + usual, {}, {}, /key used: .* several sections/],
+    [`${section('default', 'used')}role_arn = arn:role`, {}, {}, /key used: .* role_arn/],
+    [section('ops', 'used'), { AWS_PROFILE: 'ops' }, {}, /key used: .* role_arn/],
+  ];
+  for (const [content, env, s3, warning] of cases) {
+    writeFileSync(path.join(home, '.aws', 'credentials'), content);
+    await (await open({ ...env, HOME: home }, s3)).put('a', Uint8Array.of(1));
+    assert.match(warnings.pop() ?? '', warning ?? /^$/);
+    assert.deepEqual([state.keys.splice(0), warnings], [['used undefined'], []]);
+  }
 });

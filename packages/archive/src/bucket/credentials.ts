@@ -34,66 +34,131 @@ function jsonPairs(text: string, source: string): [string, unknown][] {
   }
 }
 
-/** Takes the lines outside any section, and those of the profile. Unless the profile is required, a file's only section serves for it. */
-function linePairs(text: string, source: string, profile: string, isRequired: boolean): [string, unknown][] {
-  const [outside = '', ...rest] = text.split(/^[ \t]*\[(?:profile )?([^\]\n]*)\]/m);
-  const named = rest.findIndex((piece, place) => place % 2 === 0 && piece.trim() === profile);
-  if (isRequired && named === -1 && rest.length > 0)
-    throw invalidSetting(`AWS_PROFILE names a profile that ${source} lacks; profiles in ~/.aws/config are not read`);
-  const at = rest.length === 2 ? 0 : named;
-  const lines = `${outside}\n${at === -1 ? '' : rest[at + 1]}`;
-  const pairs = lines.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=[ \t]*["']?([^\s"']*)/gm);
-  return [...pairs].map(([, name = '', value]) => [name, value]);
+/** Hears that requests are signed as somebody else than the operator may expect, and why. */
+export type Doubt = (reason: string, accessKeyId?: string) => void;
+
+interface Section {
+  /** Undefined for the lines before the first heading. */
+  readonly name: string | undefined;
+  readonly pairs: readonly (readonly [string, unknown])[];
+}
+
+function sectionsIn(text: string): readonly Section[] {
+  return text.split(/^(?=[ \t]*\[)/m).map((lines) => ({
+    name: /^[ \t]*\[(?:profile )?([^\]\n]*)\]/.exec(lines)?.[1]?.trim(),
+    pairs: Array.from(
+      lines.matchAll(/^[ \t]*(?:export )?(\w+)[ \t]*=[ \t]*["']?([^\s"']*)/gm),
+      ([, name = '', value]) => [name, value] as const,
+    ),
+  }));
+}
+
+/** Takes the lines outside any section, and those of the profile. A later line replaces an earlier one, as in Amazon's SDK. */
+function fieldsOf(sections: readonly Section[], profile: string): ReadonlyMap<string, unknown> {
+  const lines = sections.filter(({ name = profile }) => name === profile).flatMap(({ pairs }) => pairs);
+  return new Map(lines.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
+}
+
+function contentOf(text: string, source: string): readonly Section[] {
+  return text.trimStart().startsWith('{') ? [{ name: undefined, pairs: jsonPairs(text, source) }] : sectionsIn(text);
+}
+
+/** Returns the wanted profile if the file has it, and else the file's only profile or its default one. */
+function profileAmong(sections: readonly Section[], wanted: string): string {
+  const names = [...new Set(sections.flatMap(({ name }) => name ?? []))];
+  if (names.includes(wanted)) return wanted;
+  return names.length > 1 ? 'default' : (names[0] ?? wanted);
 }
 
 /** Reads Amazon's credentials file, lines such as `AWS_ACCESS_KEY_ID=...`, or the JSON that Amazon's tools print. */
-export function parseCredentials(text: string, source: string, profile: string, isRequired = false): BucketCredentials {
-  const pairs = text.trimStart().startsWith('{')
-    ? jsonPairs(text, source)
-    : linePairs(text, source, profile, isRequired);
-  const fields = new Map(pairs.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
+export function parseCredentials(text: string, source: string, profile: string): BucketCredentials {
+  const sections = contentOf(text, source);
+  const fields = fieldsOf(sections, profileAmong(sections, profile));
   const token = fields.get('sessiontoken') ?? fields.get('token');
   return checkedCredentials(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
 }
 
+/** Expands a leading `~/`, which no shell does in an env file or a unit. */
+function withHome(file: string, env: Environment): string {
+  const home = env['HOME'] || env['USERPROFILE'];
+  return home && file.startsWith('~/') ? join(home, file.slice(2)) : file;
+}
+
+/** Amazon's config file is optional, and serves only for a warning. */
+function readConfig(env: Environment): Promise<readonly Section[]> {
+  return readSettingFile('config file', withHome(env['AWS_CONFIG_FILE'] || '~/.aws/config', env)).then(
+    sectionsIn,
+    () => [],
+  );
+}
+
 /** `isOwn` marks the file of Quorate's own setting. An AWS_PROFILE that was set for other programs must not make that file unusable. */
-function fromFile(file: string, env: Environment, isOwn = false): CredentialSource {
-  const profile = env['AWS_PROFILE'] || 'default';
-  const isRequired = !isOwn && Boolean(env['AWS_PROFILE']);
-  return async () => parseCredentials(await readSettingFile('credentials file', file), file, profile, isRequired);
+function fromFile(given: string, env: Environment, doubt: Doubt | undefined, isOwn = false): CredentialSource {
+  const file = withHome(given, env);
+  const wanted = env['AWS_PROFILE'] || 'default';
+  let last: { readonly text: string; readonly credentials: BucketCredentials } | undefined;
+  return async () => {
+    const text = await readSettingFile('credentials file', file);
+    if (text === last?.text) return last.credentials;
+    const sections = contentOf(text, file);
+    const profile = profileAmong(sections, wanted);
+    const isReplaced = profile !== wanted && !isOwn;
+    if (isReplaced && env['AWS_PROFILE'])
+      throw invalidSetting(`AWS_PROFILE names a profile that ${file} lacks; profiles in ~/.aws/config are not read`);
+    const credentials = parseCredentials(text, file, profile);
+    last = { text, credentials };
+    const say = (problem: string): void =>
+      doubt?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
+    if (isReplaced) say("is the only one, but Amazon's tools would not choose it; set AWS_PROFILE");
+    if (sections.filter(({ name }) => name === profile).length > 1)
+      say('has several sections, and the later lines count; keep one');
+    if (fieldsOf([...(isOwn ? [] : await readConfig(env)), ...sections], profile).get('rolearn'))
+      say('has a role_arn, which Quorate does not assume; use a profile without one, or the variables of a role');
+    return credentials;
+  };
 }
 
 const KEY_VARIABLE = /^AWS_(?:ACCESS_KEY_ID|SECRET_ACCESS_KEY|SESSION_TOKEN)$/;
 const SOURCE_VARIABLE =
-  /^AWS_(?:ACCESS_KEY_ID|PROFILE|SHARED_CREDENTIALS_FILE|WEB_IDENTITY_TOKEN_FILE|CONTAINER_CREDENTIALS_FULL_URI)$/;
+  /^AWS_(?:ACCESS_KEY_ID|SHARED_CREDENTIALS_FILE|WEB_IDENTITY_TOKEN_FILE|CONTAINER_CREDENTIALS_FULL_URI)$/;
+
+function namesSource(env: Environment): boolean {
+  return Object.keys(env).some((name) => SOURCE_VARIABLE.test(name) && env[name]);
+}
 
 /** Fills the environment's gaps from an env file. If the environment names credentials, the file's are left out: a key would outrank a role. */
-export function withFileVariables(env: Environment, variables: Environment = {}): Environment {
-  const hasSource = Object.keys(env).some((name) => SOURCE_VARIABLE.test(name) && env[name]);
+export function withFileVariables(given: Environment, variables: Environment = {}, doubt?: Doubt): Environment {
+  const hasSource = namesSource(given);
+  // An operator's shell often has a profile for other programs.
+  const dropsProfile = Boolean(given['AWS_PROFILE']) && !hasSource && namesSource(variables);
+  if (dropsProfile)
+    doubt?.(
+      "the env file names credentials, so the environment's AWS_PROFILE is ignored",
+      variables['AWS_ACCESS_KEY_ID'],
+    );
+  const env: Environment = dropsProfile ? { ...given, AWS_PROFILE: undefined } : given;
   const isOutranked = (name: string): boolean =>
-    Boolean(env[name]) ||
-    (hasSource && (KEY_VARIABLE.test(name) || (SOURCE_VARIABLE.test(name) && name !== 'AWS_PROFILE')));
+    Boolean(env[name]) || (hasSource && (KEY_VARIABLE.test(name) || SOURCE_VARIABLE.test(name)));
   return { ...env, ...Object.fromEntries(Object.entries(variables).filter(([name]) => !isOutranked(name))) };
 }
 
 /** Returns the file of Amazon's tools, which is the last resort. */
-export function defaultCredentials(env: Environment): CredentialSource {
-  const home = env['HOME'] || env['USERPROFILE'];
-  const file = home && join(home, '.aws', 'credentials');
-  if (file && existsSync(file)) return fromFile(file, env);
+export function defaultCredentials(env: Environment, doubt?: Doubt): CredentialSource {
+  const file = withHome('~/.aws/credentials', env);
+  if (existsSync(file)) return fromFile(file, env, doubt);
   const places =
     'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the variables of a role';
   throw invalidSetting(`S3 needs credentials: ${places}`);
 }
 
 /** Returns undefined if nothing names a key or a file. A file is read for every request, so that a change takes effect at once. */
-export function credentialSource(s3: S3Settings, env: Environment): CredentialSource | undefined {
+export function credentialSource(s3: S3Settings, env: Environment, doubt?: Doubt): CredentialSource | undefined {
   const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
   if (hasKey && s3.credentialsFile !== undefined)
     throw invalidSetting('give S3 either an access key or a credentials file, not both');
   const hasVariables = Boolean(env['AWS_ACCESS_KEY_ID'] || env['AWS_SECRET_ACCESS_KEY']);
   const file = s3.credentialsFile ?? (hasKey || hasVariables ? undefined : env['AWS_SHARED_CREDENTIALS_FILE']);
-  if (file) return fromFile(file, env, s3.credentialsFile !== undefined);
+  if (file) return fromFile(file, env, doubt, s3.credentialsFile !== undefined);
   if (!hasKey && !hasVariables) return undefined;
   const credentials = hasKey
     ? checkedCredentials('the backup settings', s3.accessKeyId, s3.secretAccessKey, s3.sessionToken)
@@ -103,5 +168,7 @@ export function credentialSource(s3: S3Settings, env: Environment): CredentialSo
         env['AWS_SECRET_ACCESS_KEY'],
         env['AWS_SESSION_TOKEN'],
       );
+  if (!hasKey && env['AWS_PROFILE'])
+    doubt?.('AWS_ACCESS_KEY_ID outranks AWS_PROFILE; set only one', credentials.accessKeyId);
   return () => Promise.resolve(credentials);
 }

@@ -29,12 +29,20 @@ export async function prepareBackup(
     const { generation } = lastSeen.seen;
     return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
   };
-  const archive = await openArchive(options, { lastGeneration }).catch((error: unknown) => {
-    throw invalidArgument(`backup: ${messageOf(error)}`);
-  });
+  // The member's trace does not exist yet when the credentials are first read.
+  const early: string[] = [];
+  let warn = (warning: string): void => void early.push(warning);
+  const archive = await openArchive(options, { lastGeneration, warn: (warning) => warn(warning) }).catch(
+    (error: unknown) => {
+      throw invalidArgument(`backup: ${messageOf(error)}`);
+    },
+  );
   const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
   return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) => {
     ({ replica } = driver);
+    const trace = hasTrace ? seams.trace : warningTrace(url);
+    warn = (warning) => trace.event('backup-warning', { warning });
+    for (const warning of early.splice(0)) warn(warning);
     return new ContinuousBackup(
       {
         clusterId,
@@ -45,7 +53,7 @@ export async function prepareBackup(
         destination,
         limits: { intervalMs, keepMs },
       },
-      { ...seams, archive, lastSeen, trace: hasTrace ? seams.trace : warningTrace(url) },
+      { ...seams, archive, lastSeen, trace },
       driver,
     );
   };
