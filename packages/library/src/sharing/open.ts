@@ -3,6 +3,7 @@ import type { Store } from '@quorate/api';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
 import { DirectoryInUse, operatingSystem } from '@quorate/replica/machine';
 import { checks, unusable } from '@quorate/replica/starting';
+import { warnOfBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';
 
 const SHARING_ADVICE = '; pass `shared: true` to every open() that uses it, or choose another directory';
@@ -20,10 +21,12 @@ export function open(options: Omit<SharedOptions, 'shared'> & { readonly shared:
 export function open(options: ClusterOptions): Promise<MemberStore>;
 export async function open(options: ClusterOptions & { readonly shared?: boolean }): Promise<Store> {
   const { shared, own } = split(options);
-  if (shared === true) {
-    const { openShared } = await import('./shared-store.js');
-    return await openShared(own);
-  }
+  const store = shared === true ? await (await import('./shared-store.js')).openShared(own) : await openUnshared(own);
+  warnOfBuildOutput(own.dir);
+  return store;
+}
+
+async function openUnshared(own: ClusterOptions): Promise<MemberStore> {
   try {
     return await openAlone(own);
   } catch (error) {

@@ -1,6 +1,6 @@
 /** Tests how stores of one process open a shared data directory, and what they refuse. */
 import assert from 'node:assert/strict';
-import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { op } from '@quorate/api';
@@ -157,4 +157,17 @@ test('the check of the socket does not disturb a slow start', async (t) => {
     return repeat(check, ms);
   });
   assert.equal((await new Scene(t).open()).isHost, true);
+});
+
+test("open() warns of a directory in a build's output, and of no other", async (t) => {
+  const { root, warnings } = new Scene(t);
+  for (const folder of ['app/.next', 'volume']) mkdirSync(path.join(root, folder), { recursive: true });
+  writeFileSync(path.join(root, 'app/package.json'), '{}');
+  symlinkSync(path.join(root, 'volume'), path.join(root, 'app/.next/linked'));
+  for (const dir of ['app/data', 'build/data', 'app/.next/linked', 'app/.next/standalone/data', 'app/dist/data'])
+    await (await open({ dir: path.join(root, dir), shared: dir.includes('dist') })).close();
+  assert.deepEqual(
+    warnings.map((text) => /([^/]+), which the next build/.exec(text)?.[1]),
+    ['.next', 'dist'],
+  );
 });

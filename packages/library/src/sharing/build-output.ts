@@ -1,0 +1,33 @@
+/** Warns of a data directory that the application's next build or install would erase. */
+import { existsSync, realpathSync } from 'node:fs';
+import path from 'node:path';
+
+const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', '.svelte-kit', 'node_modules']);
+/** Names that mean a build's output only beside a package.json. */
+const PROJECT_FOLDERS: ReadonlySet<string> = new Set(['dist', 'build', 'out']);
+
+/** Returns the build's output that contains the folder. This is no `for` loop, because Next.js 16 miscompiled an import in its update. */
+function outputAround(folder: string): string | undefined {
+  const { dir, base } = path.parse(folder);
+  const isOutput =
+    TOOL_FOLDERS.has(base) || (PROJECT_FOLDERS.has(base) && existsSync(path.format({ dir, base: 'package.json' })));
+  if (isOutput) return folder;
+  return base === '' ? undefined : outputAround(dir);
+}
+
+export function warnOfBuildOutput(dir: string): void {
+  let real: string;
+  try {
+    // A build removes a link to a volume, but not the data behind the link.
+    real = realpathSync(dir);
+  } catch {
+    // The store is open already, and advice must not make open() fail.
+    return;
+  }
+  const folder = outputAround(real);
+  if (folder === undefined) return;
+  process.emitWarning(
+    `the data directory ${real} is in ${folder}, which the next build or install may erase; stop the store, move the directory out of the project, and give open() its absolute path`,
+    { code: 'QUORATE_DATA_DIRECTORY' },
+  );
+}
