@@ -27,7 +27,7 @@ export class RateLimitStore {
   readonly #keys: Prefixed;
   #windowMs = 60_000;
 
-  constructor(store: Store | PromiseLike<Store>, options?: RateLimitStoreOptions) {
+  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: RateLimitStoreOptions) {
     this.prefix = checks.optionsOf('RateLimitStore', options, ADAPTER).prefix ?? 'rate-limit/';
     this.#keys = new Prefixed(store, this.prefix);
   }

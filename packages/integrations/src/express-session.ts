@@ -13,7 +13,7 @@ export class SessionStore extends Base {
   /** The id under which each object was found or saved. Saving such an object again must not undo a logout. */
   readonly #storedAs = new WeakMap<object, string>();
 
-  constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
+  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: SessionStoreOptions) {
     super();
     this.#sessions = new WebSessions(store, options);
   }

@@ -13,7 +13,7 @@ type WithMetadata = { readonly [METADATA]?: { readonly generation?: string } };
 export class SessionStore {
   readonly #sessions: WebSessions<StoredSession>;
 
-  constructor(store: Store | PromiseLike<Store>, options?: SessionStoreOptions) {
+  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: SessionStoreOptions) {
     this.#sessions = new WebSessions(store, options);
   }
 

@@ -2,6 +2,7 @@
 import type { Store } from '@quorate/api';
 import { checks } from '@quorate/api/arguments/kinds';
 import { invalid } from '@quorate/api/common/errors';
+import { methodsForKeyv6 } from './keyv-6.js';
 import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
@@ -9,7 +10,7 @@ export interface KeyvStoreOptions extends AdapterOptions {
   readonly prefix?: string | undefined;
 }
 
-/** Keeps the entries of one Keyv: `new Keyv(new KeyvStore(store))`. */
+/** Keeps the entries of one Keyv, version 5 or 6: `new Keyv(new KeyvStore(store))`. */
 export class KeyvStore {
   /** Keyv offers `iterator()` only for the dialects on its list, and Quorate speaks this one. */
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
@@ -20,8 +21,9 @@ export class KeyvStore {
   readonly #namespaces: (string | undefined)[] = [];
   /** True between the two steps with which a Keyv takes a store: it calls on(), and sets the namespace. */
   #isBeingTaken = false;
+  #isForKeyv6 = false;
 
-  constructor(store: Store | PromiseLike<Store>, options?: KeyvStoreOptions) {
+  constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
     this.#keys = new Prefixed(store, checks.optionsOf('KeyvStore', options, ADAPTER).prefix ?? 'keyv/');
     Object.defineProperty(this, 'namespace', {
       enumerable: true,
@@ -34,11 +36,24 @@ export class KeyvStore {
         this.#isBeingTaken = false;
       },
     });
+    // Only Keyv 6 reads this property, before it looks for methods. Keyv 5 must not find them: it would skip its hooks and error handling.
+    Object.defineProperty(this, 'capabilities', {
+      get: (): undefined => {
+        if (this.#isForKeyv6 || this.#namespaces.length === 0) this.#isBeingTaken = true;
+        this.#isForKeyv6 = true;
+        Object.assign(
+          this,
+          methodsForKeyv6(this.#keys, () => this.#namespaceOf('')),
+        );
+      },
+    });
   }
 
   /** Keyv asks for `error` events. There are none, because a call that fails rejects. */
   on(): this {
-    this.#isBeingTaken = true;
+    if (!this.#isForKeyv6) this.#isBeingTaken = true;
+    // Keyv 6 takes the second step only if it has a namespace.
+    else if (this.#isBeingTaken) this.namespace = undefined;
     return this;
   }
 
@@ -63,8 +78,13 @@ export class KeyvStore {
     for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
   }
 
-  /** Keyv's own tests share a store between namespaces. A key then shows its namespace, but clear() does not say whose it is. */
+  /** The name is escaped, so that no namespace lies inside another. */
   #folderOf(key: string): string {
+    return `${encodeURIComponent(this.#namespaceOf(key) ?? '')}/`;
+  }
+
+  /** Keyv 5's own tests share a store between namespaces. A key then shows its namespace, but clear() does not say whose it is. */
+  #namespaceOf(key: string): string | undefined {
     const distinct = new Set(this.#namespaces);
     const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];
     if (owners.length !== 1) {
@@ -72,7 +92,6 @@ export class KeyvStore {
         `this KeyvStore cannot tell which of the namespaces ${[...distinct].join(', ')} is meant; give each Keyv its own KeyvStore`,
       );
     }
-    // The name is escaped, so that no namespace lies inside another.
-    return `${encodeURIComponent(owners[0] ?? '')}/`;
+    return owners[0];
   }
 }

@@ -1,4 +1,4 @@
-/** The base of all adapters: a store that may still be opening, and the prefix of their keys in it. */
+/** The base of all adapters: a store that may come later, and the prefix of their keys in it. */
 import type { Store } from '@quorate/api';
 import { STORED_MS_MAX, type Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
@@ -20,15 +20,30 @@ const storeOf = checks.kind<Store>(
 type Send<Result> = (store: Store) => Promise<Result>;
 
 export class Prefixed {
-  readonly store: Promise<Store>;
   readonly prefix: string;
+  readonly #open: () => Store | PromiseLike<Store>;
+  #store: Promise<Store> | undefined;
 
-  constructor(source: Store | PromiseLike<Store>, prefix: string) {
-    const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
-    this.store = isPending
-      ? Promise.resolve(source).then((store) => storeOf('store', store))
-      : Promise.resolve(storeOf('store', source));
+  constructor(source: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), prefix: string) {
     this.prefix = prefix;
+    this.#open = typeof source === 'function' ? source : () => source;
+    if (typeof source === 'function') return;
+    const isPending = typeof (source as Partial<PromiseLike<Store>> | undefined)?.then === 'function';
+    // The promise may reject before the first call, and an unhandled rejection would end the process.
+    if (isPending) this.store.catch((error: unknown) => warnOfRejection(prefix, error));
+    else storeOf('store', source);
+  }
+
+  /** The store. Calls share one attempt to get it, and the first call after a failure makes another. */
+  get store(): Promise<Store> {
+    this.#store ??= Promise.resolve()
+      .then(() => this.#open())
+      .then((store) => storeOf('store', store))
+      .catch((error: unknown) => {
+        this.#store = undefined;
+        throw error;
+      });
+    return this.#store;
   }
 
   /** Runs a write. The libraries do not retry, so a store without sessions gets one repetition after a lost response. */
@@ -66,6 +81,13 @@ export class Prefixed {
       yield [key.toString().slice(this.prefix.length), value];
     }
   }
+}
+
+function warnOfRejection(prefix: string, error: unknown): void {
+  process.emitWarning(
+    `the adapter for ${prefix} has no store, so all its calls fail: ${String(error)}; to try again at each call, pass a function that returns the store`,
+    { code: 'QUORATE_BACKGROUND' },
+  );
 }
 
 /** Returns the options of a put whose key lives for `ttlMs`. A time beyond the longest lease, 285 years, means for ever. */

@@ -25,7 +25,10 @@ export class WebSessions<Session extends StoredSession> {
   readonly keys: Prefixed;
   readonly #ttlMs: number;
 
-  constructor(store: Store | PromiseLike<Store>, options: SessionStoreOptions | undefined) {
+  constructor(
+    store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
+    options: SessionStoreOptions | undefined,
+  ) {
     const { prefix = 'sessions/', ttlMs = DAY_MS } = checks.optionsOf('SessionStore', options, OPTIONS);
     this.keys = new Prefixed(store, prefix);
     this.#ttlMs = ttlMs;

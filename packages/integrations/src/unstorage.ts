@@ -39,7 +39,10 @@ export interface StorageDriver {
 const OPTIONS: Table<DriverOptions> = { ...ADAPTER, ttlMs: checks.storedTime(1) };
 
 /** Keeps the items of unstorage: `createStorage({ driver: storageDriver(store) })`. */
-export function storageDriver(store: Store | PromiseLike<Store>, options?: DriverOptions): StorageDriver {
+export function storageDriver(
+  store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>),
+  options?: DriverOptions,
+): StorageDriver {
   const { prefix = 'unstorage/', ttlMs } = checks.optionsOf('storageDriver', options, OPTIONS);
   const keys = new Prefixed(store, prefix);
   const watches = new Set<() => void>();

@@ -71,3 +71,11 @@ test('a KeyvStore that two namespaces share keeps them apart and refuses clear()
   await assert.rejects(store.clear(), /give each Keyv its own KeyvStore/);
   assert.deepEqual([await pages.get('a'), await tokens.get('a')], [1, 2]);
 });
+
+test("a store's promise that rejects before the first call causes a warning, and fails only the calls", async (t) => {
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  const store = new KeyvStore(Promise.reject(new Error('no cluster')));
+  await waitUntil(() => warnings.callCount() > 0);
+  assert.match(String(warnings.calls[0]?.arguments[0]), /no cluster; .* pass a function/);
+  await assert.rejects(store.get('a'), /no cluster/);
+});

@@ -30,7 +30,7 @@ test('a production build of Next.js serves requests from an embedded store', asy
   const [port = 0] = await freePorts(1);
   const server = spawn(process.execPath, [next, 'start', '--hostname', '127.0.0.1', '--port', String(port)], {
     cwd: application.folder,
-    env: { ...process.env, ...quiet },
+    env: { ...process.env, ...quiet, DATA_DIR: path.join(application.folder, 'data') },
     stdio: ['ignore', 'ignore', 'inherit'],
   });
   const ended = once(server, 'exit');
@@ -62,11 +62,17 @@ test('testStore() works under the fake timers of Vitest, Sinon and node:test', a
   for (const file of ['sinon.js', 'node-test.js']) assert.equal(await application.node([file]), 'passed\n', file);
 });
 
-test("Keyv's official suite passes with the adapter", async (t) => {
+test("Keyv 5's official suite passes with the adapter", async (t) => {
   const application = await installApplication(t, 'keyv');
   if (application === undefined) return;
   const patient = ['--testTimeout=60000', '--hookTimeout=60000'];
   assert.match(await application.node(['node_modules/vitest/vitest.mjs', 'run', ...patient]), /Tests +\d\d passed/);
+});
+
+test('the adapter works with Keyv 6, also beside Keyv 5', async (t) => {
+  const application = await installApplication(t, 'keyv-6');
+  if (application === undefined) return;
+  assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 10$/m);
 });
 
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;

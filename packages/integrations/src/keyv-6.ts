@@ -1,0 +1,100 @@
+/**
+ * The methods of a KeyvStore under Keyv 6, which leaves namespaces to a store only if the store has all of them.
+ *
+ * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release 0.8.0 stored those
+ * of Keyv 6 at a *former* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry counts until it is written again.
+ */
+import { type Operation, op } from '@quorate/api';
+import { checks } from '@quorate/api/arguments/kinds';
+import { expiry, type Prefixed } from './prefixed.js';
+
+/** The namespace of a Keyv 5 that names none. */
+const DEFAULT_NAMESPACE = 'keyv';
+
+interface Entry {
+  readonly key: string;
+  readonly value: string;
+  readonly ttl?: number;
+}
+
+class Namespace {
+  readonly #keys: Prefixed;
+  readonly #folder: string;
+  readonly #present: string;
+  readonly #former: string;
+
+  constructor(keys: Prefixed, name: string | undefined) {
+    this.#keys = keys;
+    this.#folder = `${encodeURIComponent(name || DEFAULT_NAMESPACE)}/`;
+    this.#present = `${this.#folder}${name || DEFAULT_NAMESPACE}:`;
+    this.#former = name ? `/${name}::` : '/';
+  }
+
+  async get(key: string): Promise<string | undefined> {
+    const [present, former] = await (await this.#keys.store).kv.getMany(this.#placesOf(key));
+    return (former ?? present)?.value.toString();
+  }
+
+  async set(key: string, value: string, ttlMs: number = Infinity): Promise<void> {
+    const [present, ...former] = this.#placesOf(key);
+    const put = op.put(present, checks.text('the serialized value', value), expiry(ttlMs));
+    await this.#write([put, ...former.map((place) => op.delete(place))]);
+  }
+
+  delete(key: string): Promise<boolean> {
+    return this.#write(this.#placesOf(key).map((place) => op.delete(place)));
+  }
+
+  async clear(): Promise<void> {
+    await this.#keys.clear(this.#folder);
+    for await (const [key] of this.#below(this.#former)) if (this.#ownsFormer(key)) await this.delete(key);
+  }
+
+  async *entries(): AsyncGenerator<[string, string], void> {
+    yield* this.#below(this.#present);
+    for await (const entry of this.#below(this.#former)) if (this.#ownsFormer(entry[0])) yield entry;
+  }
+
+  /** The former keys of all namespaces lie among those of a Keyv without one. */
+  #ownsFormer(key: string): boolean {
+    return this.#former !== '/' || !key.includes('::');
+  }
+
+  #placesOf(key: string): readonly [string, ...string[]] {
+    const { prefix } = this.#keys;
+    return [prefix + this.#present + key, ...(this.#ownsFormer(key) ? [prefix + this.#former + key] : [])];
+  }
+
+  async *#below(start: string): AsyncGenerator<[string, string], void> {
+    for await (const [key, value] of this.#keys.scan(start)) yield [key.slice(start.length), value.toString()];
+  }
+
+  /** Resolves with whether a key was deleted. */
+  async #write(operations: readonly Operation[]): Promise<boolean> {
+    const { results } = await this.#keys.write((store) =>
+      store
+        .txn()
+        .do(...operations)
+        .commit(),
+    );
+    return results.some((result) => 'deleted' in result && result.deleted > 0);
+  }
+}
+
+/** The methods are declared `async`, because Keyv takes a store with other functions for a Map. */
+export function methodsForKeyv6(keys: Prefixed, nameOf: () => string | undefined): object {
+  const space = (): Namespace => new Namespace(keys, nameOf());
+  const has = async (key: string): Promise<boolean> => (await space().get(key)) !== undefined;
+  return {
+    get: async (key: string) => await space().get(key),
+    has,
+    hasMany: async (many: readonly string[]) => await Promise.all(many.map(has)),
+    set: async (key: string, value: string, ttlMs?: number) => await space().set(key, value, ttlMs),
+    setMany: async (many: readonly Entry[]) =>
+      await Promise.all(many.map(({ key, value, ttl }) => space().set(key, value, ttl))),
+    delete: async (key: string) => await space().delete(key),
+    deleteMany: async (many: readonly string[]) => await Promise.all(many.map((key) => space().delete(key))),
+    clear: async () => await space().clear(),
+    iterator: () => space().entries(),
+  };
+}
