@@ -4,8 +4,8 @@ import type { Bucket } from './bucket/bucket.js';
 import {
   type CredentialSource,
   credentialSource,
-  type Doubt,
   defaultCredentials,
+  type IdentityDoubt,
   withFileVariables,
 } from './bucket/credentials.js';
 import { DirectoryBucket, type LastGeneration } from './bucket/directory-bucket.js';
@@ -53,7 +53,7 @@ async function openCredentials(
   s3: S3Settings,
   env: Environment,
   ca: string | undefined,
-  doubt: Doubt,
+  doubt: IdentityDoubt,
 ): Promise<CredentialSource> {
   const named = credentialSource(s3, env, doubt);
   const role =
@@ -70,7 +70,7 @@ async function openBucket(
   target: BackupTarget,
   { mustExist = false, lastGeneration, warn, env: given = process.env }: OpenArchiveOptions,
 ): Promise<Bucket> {
-  const doubt: Doubt = (reason, id) => warn?.(id ? `signing with the access key ${id}: ${reason}` : reason);
+  const doubt: IdentityDoubt = (reason, id) => warn?.(id ? `signing with the access key ${id}: ${reason}` : reason);
   const env = withFileVariables(given, target.s3?.variables, doubt);
   const location = checkBackupTarget(target, env);
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);

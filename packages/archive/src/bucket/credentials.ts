@@ -35,7 +35,7 @@ function jsonPairs(text: string, source: string): [string, unknown][] {
 }
 
 /** Hears that requests are signed as somebody else than the operator may expect, and why. */
-export type Doubt = (reason: string, accessKeyId?: string) => void;
+export type IdentityDoubt = (reason: string, accessKeyId?: string) => void;
 
 interface Section {
   /** Undefined for the lines before the first heading. */
@@ -93,7 +93,7 @@ function readConfig(env: Environment): Promise<readonly Section[]> {
 }
 
 /** `isOwn` marks the file of Quorate's own setting. An AWS_PROFILE that was set for other programs must not make that file unusable. */
-function fromFile(given: string, env: Environment, doubt: Doubt | undefined, isOwn = false): CredentialSource {
+function fromFile(given: string, env: Environment, doubt: IdentityDoubt | undefined, isOwn = false): CredentialSource {
   const file = withHome(given, env);
   const wanted = env['AWS_PROFILE'] || 'default';
   let last: { readonly text: string; readonly credentials: BucketCredentials } | undefined;
@@ -127,7 +127,7 @@ function namesSource(env: Environment): boolean {
 }
 
 /** Fills the environment's gaps from an env file. If the environment names credentials, the file's are left out: a key would outrank a role. */
-export function withFileVariables(given: Environment, variables: Environment = {}, doubt?: Doubt): Environment {
+export function withFileVariables(given: Environment, variables: Environment = {}, doubt?: IdentityDoubt): Environment {
   const hasSource = namesSource(given);
   // An operator's shell often has a profile for other programs.
   const dropsProfile = Boolean(given['AWS_PROFILE']) && !hasSource && namesSource(variables);
@@ -143,7 +143,7 @@ export function withFileVariables(given: Environment, variables: Environment = {
 }
 
 /** Returns the file of Amazon's tools, which is the last resort. */
-export function defaultCredentials(env: Environment, doubt?: Doubt): CredentialSource {
+export function defaultCredentials(env: Environment, doubt?: IdentityDoubt): CredentialSource {
   const file = withHome('~/.aws/credentials', env);
   if (existsSync(file)) return fromFile(file, env, doubt);
   const places =
@@ -152,7 +152,11 @@ export function defaultCredentials(env: Environment, doubt?: Doubt): CredentialS
 }
 
 /** Returns undefined if nothing names a key or a file. A file is read for every request, so that a change takes effect at once. */
-export function credentialSource(s3: S3Settings, env: Environment, doubt?: Doubt): CredentialSource | undefined {
+export function credentialSource(
+  s3: S3Settings,
+  env: Environment,
+  doubt?: IdentityDoubt,
+): CredentialSource | undefined {
   const hasKey = (s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken) !== undefined;
   if (hasKey && s3.credentialsFile !== undefined)
     throw invalidSetting('give S3 either an access key or a credentials file, not both');
