@@ -46,7 +46,11 @@ async function check(t: TestContext, cwd: string, program: string, bringStore: (
   });
   let output = '';
   for (const stream of [child.stdout, child.stderr]) stream.on('data', (text: Buffer) => (output += text.toString()));
-  await waitUntil(() => output.includes('down\n') || child.exitCode !== null).finally(bringStore);
+  try {
+    await waitUntil(() => output.includes('down\n') || child.exitCode !== null);
+  } finally {
+    await bringStore();
+  }
   await waitUntil(() => child.exitCode !== null);
   assert.equal(child.exitCode, 0, output);
 }

@@ -102,15 +102,16 @@ test('a job whose offer has lapsed does not go back to the frozen worker while t
   assert.equal(runs.length, 8);
 });
 
+const older = (worker: Applicant): Applicant => ({
+  ...worker,
+  receive: (response, ask) => worker.receive(response, (request) => ask({ ...request, declined: [] })),
+});
+
 /** Returns a process whose workers decline no offers, like those of release 0.8.0. */
 function olderClientOf(member: TestStore): TestStore {
   const client = clientOf(member);
   const backend = Store.backendOf(client);
   const { dispatch = assert.fail } = backend;
-  const older = (worker: Applicant): Applicant => ({
-    ...worker,
-    receive: (response, ask) => worker.receive(response, (request) => ask({ ...request, declined: [] })),
-  });
   Object.assign(backend, { dispatch: (worker: Applicant, signal: AbortSignal) => dispatch(older(worker), signal) });
   return client;
 }
