@@ -61,7 +61,7 @@ export const queues: readonly Mutant[] = [
     ...safety,
     name: 'permit-is-taken-twice',
     planted: 'queue: a claim does not check that its permit of the rate limit is free',
-    edits: [inQueue('claims', 'conditions.push(when.absent(', 'void (when.absent(')],
+    edits: [inQueue('claims', 'conditions.push(when.absent(permitKey))', '')],
   },
   {
     ...safety,

@@ -21,6 +21,7 @@ import {
   RESULTS,
   type StoredJob,
   textOfJob,
+  unparsedJobIn,
 } from './keys.js';
 import type { WorkedQueue } from './options.js';
 
@@ -33,6 +34,8 @@ export interface Choice {
   readonly modRevision: number;
   /** The permit of the rate limit that the claim takes, or 0. */
   readonly permit: number;
+  /** True if the claim also takes the group's turn, from the job whose result is in the same write. */
+  readonly isSuccessor?: boolean;
 }
 
 /** A job that a worker has claimed. */
@@ -118,8 +121,12 @@ export class Claims {
   async finishAndTake(steps: readonly JobStep[]): Promise<readonly (Claim | undefined)[] | undefined> {
     const compare = steps.map(({ claim }) => this.#isMine(claim));
     const write = (lease: bigint): Promise<TxnResult> => {
-      const operations = steps.map(({ next }) => this.#taking(next));
-      for (const step of steps) operations.push(...this.#finishing(step, lease));
+      const operations = steps.map((step) => this.#taking(step.next, step));
+      for (const step of steps) {
+        // The claim of a successor ends the turn itself, because a transaction may not both delete and put a key.
+        const job = step.next.isSuccessor ? { ...step.job, group: undefined } : step.job;
+        operations.push(...this.#finishing({ ...step, job }, lease));
+      }
       const isGrowing = steps.some(({ kept }) => kept !== undefined);
       return this.#claiming(this.#write(compare, operations, isGrowing));
     };
@@ -169,11 +176,14 @@ export class Claims {
     );
   }
 
-  /** Ends a claim without counting its attempt. The job then waits for `delayMs`. It is written again only if `reason` or a crash is new. */
+  /**
+   * Ends a claim without counting its attempt. The job then waits for `delayMs`. With a `reason`, it is written again, so that it goes to
+   * the back for later dispatchers too.
+   */
   async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
     const job = jobIn(stored);
-    if (job === undefined || (crashes.alone + crashes.shared === 0 && (reason ?? job.error) === job.error)) {
+    if (job === undefined || (crashes.alone + crashes.shared === 0 && reason === undefined)) {
       await this.#ifMine(claim, [...this.#releasing(claim), ...delaying(this.#store, this.#keys, id, delayMs)]);
       return;
     }
@@ -268,7 +278,7 @@ export class Claims {
   }
 
   /** Only the winner of a claim reads the job, so its value travels once. */
-  #taking({ id, lease, company, crashes, modRevision, permit }: Choice): Operation {
+  #taking({ id, lease, company, crashes, modRevision, permit, isSuccessor }: Choice, done?: DoneJob): Operation {
     const keys = this.#keys;
     const [at, claim] = [keys.of('jobs', id), keys.of('claims', id)];
     const conditions = [
@@ -276,7 +286,6 @@ export class Claims {
       when.absent(claim),
       this.#isRunning,
       when.absent(keys.of('delays', id)),
-      when.absent(keys.behind(id)),
       when.version(keys.mark('alone', id), '=', crashes.alone),
       when.version(keys.mark('shared', id), '=', crashes.shared),
     ];
@@ -292,7 +301,15 @@ export class Claims {
       conditions.push(when.absent(permitKey));
       operations.push(op.put(permitKey, '', { ttlMs }));
     }
-    return op.txn(conditions, operations);
+    const group = isSuccessor ? done?.job.group : undefined;
+    if (done === undefined || group === undefined) {
+      conditions.push(when.absent(keys.behind(id)));
+      return op.txn(conditions, operations);
+    }
+    const line = keys.line(group);
+    conditions.push(when.value(line, '=', done.claim.id), when.modRevision(line + id, '=', modRevision));
+    operations.push(op.delete(line + id), op.delete(keys.behind(id)), op.put(line, id));
+    return op.txn(conditions, operations, [endingTurn(line, done.claim.id)]);
   }
 
   #finishing({ claim, job, kept }: DoneJob, lease: bigint): readonly Operation[] {
@@ -337,15 +354,24 @@ export class Claims {
 
   /** Repeats the write of an attempt's result until the store is closed, and warns if that was too soon. */
   async #recording(
-    { id }: Claim,
+    claim: Claim,
     write: () => Promise<TxnResult>,
     mayPass?: (error: unknown) => boolean,
   ): Promise<TxnResult | undefined> {
     const written = await this.persist(this.#store.closed, write, mayPass);
+    if (written?.succeeded === false) await this.#endKeptTurn(claim);
     if (written !== undefined) return written;
-    const job = `the job ${shown(id)} of ${this.#keys.name}`;
+    const job = `the job ${shown(claim.id)} of ${this.#keys.name}`;
     warn(`${job} may count as crashed and run again`, 'the store was closed before the result was recorded');
     return undefined;
+  }
+
+  /** Lets the group go on, if the job was removed while it ran (removal.ts). */
+  async #endKeptTurn({ stored, lease, revision }: Claim): Promise<void> {
+    const group = unparsedJobIn(stored)?.group;
+    if (group === undefined) return;
+    const ending = endingTurn(this.#keys.line(group), this.#keys.keptTurn(lease.id, revision));
+    await this.persist(lease.signal, () => commit(this.#store, [], [ending]));
   }
 
   /** True while the worker holds the claim, and after its loss until the job changes or another worker claims it. */
@@ -396,9 +422,12 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
 /** Returns the operations for a job that leaves the queue: they delete the mark of its priority, and end its turn in its group. */
 export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
   const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
-  if (group !== undefined)
-    operations.push(op.txn([when.value(keys.line(group), '=', id)], [op.delete(keys.line(group))]));
+  if (group !== undefined) operations.push(endingTurn(keys.line(group), id));
   return operations;
+}
+
+function endingTurn(line: string, holder: string): Operation {
+  return op.txn([when.value(line, '=', holder)], [op.delete(line)]);
 }
 
 function claimIn(choice: Choice, revision: number, taken: OperationResult | undefined): Claim | undefined {

@@ -8,7 +8,7 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { op } from '../../store/operations.js';
 import { firstOf } from '../results.js';
 import { Backlog } from './dispatch/backlog.js';
-import { byRank } from './dispatch/ready-jobs.js';
+import { byTurn, type Ranked } from './dispatch/ready-jobs.js';
 import {
   CRASHED,
   crashesOf,
@@ -178,11 +178,10 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
   if (state === 'waiting') {
     const backlog = new Backlog(keys, Number.POSITIVE_INFINITY);
     const { entries } = await backlog.read(store, call);
-    const waiting = [...entries].filter((entry) => entry.isWaiting);
-    const ids = waiting.toSorted(byRank).map(({ id }) => id);
-    if (!waiting.some((entry) => entry.isBehind)) return ids;
+    const waiting = [...entries].filter((entry) => entry.isWaiting).toSorted(byTurn);
+    if (!waiting.some((entry) => entry.isBehind)) return waiting.map(({ id }) => id);
     const lines = await store.kv.range({ prefix: keys.groups, revision: backlog.revision, ...call });
-    return inGroupOrder(ids, keys, lines.keyValues);
+    return inGroupOrder(waiting, keys, lines.keyValues);
   }
   const prefix = keys.of(HOMES[state], '');
   const { keyValues } = await store.kv.range({ prefix, keysOnly: state !== 'delayed', ...call });
@@ -193,8 +192,8 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
     .map(({ found }) => textOf(found.key).slice(prefix.length));
 }
 
-/** Moves each job back until it follows the earlier jobs of its group. `lines` are the keys of all groups. */
-function inGroupOrder(ids: readonly string[], keys: QueueKeys, lines: readonly KeyValue[]): string[] {
+/** Puts each job of a group one round after the job before it. `lines` are the keys of all groups. */
+function inGroupOrder(waiting: readonly Ranked[], keys: QueueKeys, lines: readonly KeyValue[]): string[] {
   const places = lines
     .flatMap((found) => {
       const [key, value] = [textOf(found.key), textOf(found.value)];
@@ -205,17 +204,21 @@ function inGroupOrder(ids: readonly string[], keys: QueueKeys, lines: readonly K
       return { line, id: key.slice(line.length), revision: found.modRevision, sequence: Number(value) };
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence);
-  const jobs = new Map(ids.map((id, position) => [id, { id, position, place: 0 }]));
-  const lastPositions = new Map<string, number>();
-  for (const [place, { line, id }] of places.entries()) {
-    const job = jobs.get(id);
-    if (job === undefined) continue;
-    job.position = Math.max(job.position, lastPositions.get(line) ?? 0);
-    job.place = place;
-    lastPositions.set(line, job.position);
+  const jobs = new Map(waiting.map(({ id, priority }, position) => [id, { id, priority, position, round: 0 }]));
+  const lasts = new Map<string, { readonly priority: number; readonly position: number; readonly round: number }>();
+  for (const { line, id } of places) {
+    const [job, last] = [jobs.get(id), lasts.get(line)];
+    if (job !== undefined && last !== undefined)
+      Object.assign(job, {
+        priority: Math.min(job.priority, last.priority),
+        position: last.position,
+        round: last.round + 1,
+      });
+    // A job that is running or delayed is not listed, but takes the group's first round.
+    lasts.set(line, job ?? last ?? { priority: Infinity, position: -1, round: 0 });
   }
   return [...jobs.values()]
-    .toSorted((one, other) => one.position - other.position || one.place - other.place)
+    .toSorted((one, other) => other.priority - one.priority || one.round - other.round || one.position - other.position)
     .map(({ id }) => id);
 }
 

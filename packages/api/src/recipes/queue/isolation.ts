@@ -2,7 +2,9 @@
  * Lets one job have its process to itself. When a process dies, any of its jobs may be the cause. A job that has crashed repeatedly
  * therefore runs alone, and only such a crash makes a job with several attempts fail for good.
  *
- * All workers of one store share an Isolation, whatever their queues.
+ * All workers of one store share an Isolation, whatever their queues. It goes through these phases:
+ *
+ *     open -- request() --> clearing -- the running jobs end --> cleared -- hold() --> held -- release() --> yielding --> open
  */
 import type { Clock } from '../../common/clock.js';
 import type { BasicStore } from '../../store/basic-store.js';
@@ -12,6 +14,12 @@ import type { BasicStore } from '../../store/basic-store.js';
  * for another job's result would stop its process for ever.
  */
 const WAIT_MS_MAX = 300_000;
+/** Longest time in milliseconds that a cleared process waits for the offer of its job, which may need a permit of the rate limit. */
+const OFFER_WAIT_MS = 10_000;
+/** Milliseconds between two looks at whether any other job uses its time. */
+const YIELD_LOOK_MS = 250;
+
+type Phase = 'open' | 'clearing' | 'cleared' | 'held' | 'yielding';
 
 /** A worker, as its Isolation sees it. */
 export interface Neighbour {
@@ -30,12 +38,10 @@ export class Isolation {
   #busySlots = 0;
   /** The worker that waits to run a job alone. */
   #waiter: Neighbour | undefined;
-  #isOverdue = false;
   /** The job that runs alone. */
   #holder: object | undefined;
-  #heldSinceMs = 0;
-  /** Whether it is the other jobs' turn, after one has run alone. */
-  #isYielding = false;
+  #phase: Phase = 'open';
+  #closedSinceMs = 0;
   #stopTimer: () => void = () => {};
 
   static of(store: BasicStore): Isolation {
@@ -71,69 +77,82 @@ export class Isolation {
 
   exit(): void {
     this.#busySlots -= 1;
-    if (this.#busySlots === 0) this.#waiter?.fill();
+    if (this.isIdle && this.#phase === 'clearing') this.#clear();
   }
 
   /** Whether a job may start beside others. */
   get isOpen(): boolean {
-    return this.#waiter === undefined && this.#holder === undefined;
+    return this.#phase === 'open' || this.#phase === 'yielding';
   }
 
-  /** Asks to run `job` alone. If the result is false, no further job starts, and the worker is called once the process is idle. */
-  request(worker: Neighbour, job: object): boolean {
-    if (this.#isYielding || this.#holder !== undefined || (this.#waiter ?? worker) !== worker) return false;
-    if (this.#busySlots === 0 || this.#isOverdue) {
-      this.#become(undefined, job, () => this.release(job));
-      this.#heldSinceMs = this.#clock.nowMs();
-      return true;
-    }
-    if (this.#waiter === undefined) {
-      this.#become(worker, undefined, () => {
-        this.#isOverdue = true;
-        worker.fill();
-      });
-    }
-    return false;
+  get isIdle(): boolean {
+    return this.#busySlots === 0;
+  }
+
+  get mayRequest(): boolean {
+    return this.#phase === 'open';
+  }
+
+  /** Whether the process is being cleared for this worker, or has been. */
+  isRequestedBy(worker: Neighbour): boolean {
+    return this.#waiter === worker;
+  }
+
+  isClearedFor(worker: Neighbour): boolean {
+    return this.#phase === 'cleared' && this.#waiter === worker;
+  }
+
+  /** Lets no further job start, and calls the worker once the process is cleared. Call it only if `mayRequest`. */
+  request(worker: Neighbour): void {
+    this.#waiter = worker;
+    this.#closedSinceMs = this.#clock.nowMs();
+    if (this.isIdle) this.#clear();
+    else this.#become('clearing', WAIT_MS_MAX, () => this.#clear());
   }
 
   /** Takes back a worker's request, if it has made one. */
   withdraw(worker: Neighbour): void {
-    if (this.#waiter === worker) this.#open();
+    if (this.#waiter === worker) this.#yield();
   }
 
-  /**
-   * Lets other jobs start again, if `job` has run alone. If any were waiting, they get as much time as `job` took before the next job may
-   * run alone. Twenty long jobs that crashed together would otherwise stop all other queues until the last had run.
-   */
+  /** Gives the cleared process to `job`. */
+  hold(job: object): void {
+    this.#waiter = undefined;
+    this.#holder = job;
+    this.#become('held', WAIT_MS_MAX, () => this.#yield());
+  }
+
+  /** Lets other jobs start again, if `job` has run alone. */
   release(job: object): void {
-    if (this.#holder !== job) return;
-    this.#become(undefined, undefined, undefined);
-    this.#isYielding = true;
-    const resume = (): void => {
-      this.#isYielding = false;
-      this.#open();
-    };
-    void Promise.resolve().then(() => {
-      const busyBefore = this.#busySlots;
-      for (const worker of this.#workers) worker.fill();
-      if (this.#busySlots === busyBefore) resume();
-      else this.#clock.after(this.#clock.nowMs() - this.#heldSinceMs, resume, true);
+    if (this.#holder === job) this.#yield();
+  }
+
+  #clear(): void {
+    this.#become('cleared', OFFER_WAIT_MS, () => this.#yield());
+  }
+
+  /** Gives the other jobs as much time as they have waited. Twenty long jobs that crashed together would otherwise stop all others. */
+  #yield(untilMs = 2 * this.#clock.nowMs() - this.#closedSinceMs): void {
+    this.#waiter = undefined;
+    this.#holder = undefined;
+    this.#become('yielding', Math.min(untilMs - this.#clock.nowMs(), YIELD_LOOK_MS), () => {
+      if (!this.isIdle && this.#clock.nowMs() + 1 < untilMs) return this.#yield(untilMs);
+      this.#phase = 'open';
+      this.#callWorkers();
     });
   }
 
-  #open(): void {
-    this.#become(undefined, undefined, undefined);
-    // A worker may be choosing a job at this moment, so none is called before that choice is over.
-    void Promise.resolve().then(() => {
-      for (const worker of this.#workers) worker.fill();
-    });
-  }
-
-  #become(waiter: Neighbour | undefined, holder: object | undefined, onOverdue: (() => void) | undefined): void {
+  #become(phase: Phase, forMs: number, then: () => void): void {
     this.#stopTimer();
-    this.#stopTimer = onOverdue === undefined ? () => {} : this.#clock.after(WAIT_MS_MAX, onOverdue);
-    this.#waiter = waiter;
-    this.#holder = holder;
-    this.#isOverdue = false;
+    this.#stopTimer = this.#clock.after(Math.max(0, forMs), then, phase === 'yielding');
+    this.#phase = phase;
+    this.#callWorkers();
+  }
+
+  /** A worker may be choosing a job at this moment, so none is called before that choice is over. */
+  #callWorkers(): void {
+    void Promise.resolve().then(() => {
+      for (const worker of this.#workers) worker.fill();
+    });
   }
 }

@@ -18,7 +18,8 @@
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
  *     <queue>/.queue/behind/<id>              the job waits for its turn in its group (dispatch/groups.ts)
  *     <queue>/.queue/groups/<group>/<id>      that job's place in the group's line; the value orders the places of one transaction
- *     <queue>/.queue/groups/<group>/          the `turn` key: the id of the group's one job that may run
+ *     <queue>/.queue/groups/<group>/          the `turn` key: the id of the group's one job that may run, or see keptTurn()
+ *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (suspects.ts); ends with the worker's lease
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
@@ -210,6 +211,24 @@ export class QueueKeys {
   lineIn(key: string): string | undefined {
     const slash = key.startsWith(this.groups) ? key.indexOf('/', this.groups.length) : -1;
     return slash === -1 ? undefined : key.slice(0, slash + 1);
+  }
+
+  worker(lease: bigint): string {
+    return `${this.workers}${lease.toString(16)}`;
+  }
+
+  /** Returns the value of a `turn` key whose job was removed while it ran. The value names the worker and the claim. */
+  keptTurn(lease: bigint, claimRevision: number): string {
+    return `${this.worker(lease)} ${claimRevision}`;
+  }
+
+  /** Returns the worker's key if the value of a `turn` key comes from keptTurn(). */
+  keeperIn(turn: string): string | undefined {
+    return turn.startsWith(this.workers) ? /^(.+) \d+$/s.exec(turn)?.[1] : undefined;
+  }
+
+  clearing(id: string): string {
+    return `${this.own}clearing/${id}`;
   }
 
   receipt(id: string): string {

@@ -7,7 +7,7 @@ import type { Applicant, Ask } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { dispatchHere } from './dispatch/dispatcher.js';
 
-/** Milliseconds for which an offer waits for a slot. Another worker may be idle by then, or a more urgent job ready. */
+/** Milliseconds for which an offer that is no spare waits for a slot. Another worker may be idle by then. */
 const HELD_MS = 100;
 /** Pause in milliseconds before the member is asked again. It doubles with each failure. */
 const PAUSE_MS = 25;
@@ -18,7 +18,6 @@ const FAILURES_MAX = 8;
 const REFUSED_MS = 600_000;
 
 export interface OffersOwner {
-  readonly parallel: number;
   /** Whether a slot is still occupied with the job. */
   isBusyWith(id: string): boolean;
   /** Takes note of the claims in a response. */
@@ -35,7 +34,14 @@ interface Link {
   wanted: number;
   claimedRevision: number;
   unsent:
-    | { wanted: number; spares: number; declined: string[]; returned: string[]; skipped: JobRevision[] }
+    | {
+        wanted: number;
+        spares: number;
+        taken: string[];
+        declined: string[];
+        returned: string[];
+        skipped: JobRevision[];
+      }
     | undefined;
 }
 
@@ -45,11 +51,11 @@ export class Offers {
   readonly #store: BasicStore;
   readonly #owner: OffersOwner;
   /** The offers that wait for a slot, oldest first. */
-  readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number }>();
-  /** The ids of jobs that were offered before the worker's previous attempt at them had ended. */
+  readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number; readonly isSpare: boolean }>();
+  /** The successors of running jobs, by their own ids. */
+  readonly #successors = new Map<string, JobOffer>();
+  /** The ids of the jobs that the dispatcher does not offer to this worker for now. */
   readonly #declined = new Set<string>();
-  /** The id of the offer that has a free slot, but may not start yet (isolation.ts). */
-  #awaited: string | undefined;
   #link: Link | undefined;
   #isAsking = false;
   #hasTimer = false;
@@ -96,22 +102,45 @@ export class Offers {
       if (!link.isRemote) this.#send(link);
       this.#isAsking = false;
     }
-    const offer = this.#held.values().next().value?.offer;
-    this.#awaited = offer?.id;
-    return offer;
+    return this.#held.values().next().value?.offer;
   }
 
-  /** Removes the first offer. If jobs are short, asks for a spare, so that the slot knows its next job without a further round trip. */
-  take({ id, permit }: JobOffer, areJobsShort: boolean): void {
+  /** Returns the offer of the job that follows a running one in its group, unless another job is on offer. */
+  successorOf(id: string): JobOffer | undefined {
+    if (this.#held.size > 0) return undefined;
+    for (const offer of this.#successors.values()) if (offer.follows === id) return offer;
+    return undefined;
+  }
+
+  /** Removes an offer that a slot claims. Asks a remote dispatcher for a spare, so that the slot knows its next job in time. */
+  take({ id, follows }: JobOffer): void {
     const link = this.#link;
-    this.#held.delete(id);
-    this.#awaited = undefined;
-    if (link?.isRemote && areJobsShort && permit === 0 && this.#held.size < this.#owner.parallel)
-      this.#requestOf(link).spares += 1;
+    if (link !== undefined && this.#held.get(id)?.isSpare !== false) this.#requestOf(link).taken.push(id);
+    if (link?.isRemote && follows === '') this.#requestOf(link).spares += 1;
+    this.drop(id);
   }
 
   drop(id: string): void {
     this.#held.delete(id);
+    this.#successors.delete(id);
+  }
+
+  /** Gives an offer back, and gets other jobs instead until accept(). */
+  decline(id: string): void {
+    this.drop(id);
+    this.#declined.add(id);
+    if (this.#link === undefined) return;
+    const request = this.#requestOf(this.#link);
+    request.declined.push(id);
+    request.returned = request.returned.filter((other) => other !== id);
+  }
+
+  accept(id: string): void {
+    if (this.#declined.delete(id) && !this.#held.has(id)) this.#return(id);
+  }
+
+  returnAll(): void {
+    for (const id of [...this.#held.keys(), ...this.#successors.keys()]) this.#return(id);
   }
 
   claimed(revision: number): void {
@@ -120,7 +149,8 @@ export class Offers {
 
   /** Reports that no slot is occupied with the job any more. */
   release(id: string): void {
-    if (this.#declined.delete(id) && this.#link !== undefined) this.#requestOf(this.#link).returned.push(id);
+    this.accept(id);
+    for (const offer of this.#successors.values()) if (offer.follows === id) this.#return(offer.id);
   }
 
   skip(job: JobRevision): void {
@@ -161,28 +191,33 @@ export class Offers {
   #switchTo(link: Link | undefined): void {
     this.#link = link;
     this.#held.clear();
+    this.#successors.clear();
     this.#declined.clear();
   }
 
   #receive(response: DispatchResponse, isFirst: boolean): void {
     for (const id of response.withdrawn) this.drop(id);
-    for (const offers of [response.offers, response.spares]) for (const offer of offers) this.#hold(offer);
+    for (const offer of response.offers) this.#hold(offer, false);
+    for (const offer of response.spares) this.#hold(offer, true);
     this.#owner.see(response, isFirst);
     // The worker is in the middle of a choice while it asks.
     if (this.#isAsking) void Promise.resolve().then(() => this.#owner.fill());
     else this.#owner.fill();
   }
 
-  #hold(offer: JobOffer): void {
-    if (this.#owner.isBusyWith(offer.id)) return this.#decline(offer.id);
-    this.#held.set(offer.id, { offer, sinceMs: this.#store.clock.nowMs() });
-    this.#returnAfter(HELD_MS);
+  #hold(offer: JobOffer, isSpare: boolean): void {
+    const { id, follows } = offer;
+    // A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs meanwhile.
+    if (this.#owner.isBusyWith(id)) this.decline(id);
+    else if (follows === '') this.#held.set(id, { offer, sinceMs: this.#store.clock.nowMs(), isSpare });
+    else if (this.#owner.isBusyWith(follows)) this.#successors.set(id, offer);
+    else this.#return(id);
+    if (!isSpare) this.#returnAfter(HELD_MS);
   }
 
-  /** A handler may run on for hours after its job was lost, as in an outage. The worker's other slots need jobs meanwhile. */
-  #decline(id: string): void {
-    this.#declined.add(id);
-    if (this.#link !== undefined) this.#requestOf(this.#link).declined.push(id);
+  #return(id: string): void {
+    this.drop(id);
+    if (this.#link !== undefined) this.#requestOf(this.#link).returned.push(id);
   }
 
   #returnAfter(delayMs: number): void {
@@ -194,20 +229,17 @@ export class Offers {
   /** All offers go back together, so that no younger job overtakes a returned one. */
   #returnStale(): void {
     this.#hasTimer = false;
-    const waiting = [...this.#held.values()].filter(({ offer }) => offer.id !== this.#awaited);
-    if (waiting[0] === undefined || this.#link === undefined) return;
+    const waiting = [...this.#held.values()].filter(({ isSpare }) => !isSpare);
+    if (waiting[0] === undefined) return;
     const leftMs = Math.floor(waiting[0].sinceMs + HELD_MS - this.#store.clock.nowMs());
     if (leftMs > 0) return this.#returnAfter(leftMs);
-    for (const { offer } of waiting) {
-      this.#held.delete(offer.id);
-      this.#requestOf(this.#link).returned.push(offer.id);
-    }
+    for (const { offer } of waiting) this.#return(offer.id);
   }
 
   /** Returns the next request, which gathers what all slots have to say at this moment. */
   #requestOf(link: Link): NonNullable<Link['unsent']> {
     if (link.unsent === undefined) {
-      link.unsent = { wanted: 0, spares: 0, declined: [], returned: [], skipped: [] };
+      link.unsent = { wanted: 0, spares: 0, taken: [], declined: [], returned: [], skipped: [] };
       void Promise.resolve().then(() => this.#send(link));
     }
     return link.unsent;
@@ -216,6 +248,6 @@ export class Offers {
   #send(link: Link): void {
     const { unsent, claimedRevision } = link;
     link.unsent = undefined;
-    if (unsent !== undefined) link.ask({ ...unsent, claimedRevision });
+    if (unsent !== undefined) link.ask({ ...unsent, claimedRevision, keepsSpares: true });
   }
 }

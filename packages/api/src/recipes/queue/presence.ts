@@ -72,8 +72,8 @@ export class Presence {
       const held = linked(signal, lease.signal);
       this.#renew = () => held.abort();
       try {
-        const key = `${queue.keys.workers}${lease.id.toString(16)}`;
-        const put = op.put(key, JSON.stringify(this.#worker), { lease: lease.id });
+        const record = JSON.stringify({ ...this.#worker, endsKeptTurns: true });
+        const put = op.put(queue.keys.worker(lease.id), record, { lease: lease.id });
         await claims.persist(held.signal, () => commit(store, [], [put], [], { signal: held.signal }));
         this.#usable = lease;
         onLease(lease, held.signal);

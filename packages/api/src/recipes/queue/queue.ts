@@ -15,16 +15,15 @@ import { withFallback } from '../../common/fallback.js';
 import { Gatherer, mayShare } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
 import { showCallers } from '../../common/stacks.js';
-import type { Operation, TxnResult } from '../../store/backend.js';
+import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { markedAs } from '../../store/markers.js';
 import { op, when } from '../../store/operations.js';
 import { type Codec, checkedBy } from '../codecs.js';
 import { commit } from '../reserve.js';
-import { firstOf } from '../results.js';
 import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken, queueing } from './adding.js';
 import { addInBatches } from './batches.js';
-import { delaying, leaving, memoryOf } from './claims.js';
+import { delaying, memoryOf } from './claims.js';
 import {
   countsOf,
   errorOf,
@@ -36,7 +35,7 @@ import {
   type QueuedJob,
   workersOf,
 } from './inspection.js';
-import { jobIn, QueueKeys, RESULTS, unparsedJobIn } from './keys.js';
+import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
   type JobHandler,
@@ -51,8 +50,9 @@ import {
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
-import { freeingId, Receipts } from './receipts.js';
+import { Receipts } from './receipts.js';
 import { queueBelow, register, unregistering } from './registry.js';
+import { removeJob } from './removal.js';
 import { endOf } from './results.js';
 import { work } from './worker.js';
 
@@ -264,23 +264,7 @@ export class Queue<Type, Input = Type> {
   /** Deletes a job in any state. A running job loses its claim, and its signal is aborted. Returns false if no job has this id. */
   async remove(id: string, options?: CallOptions): Promise<boolean> {
     const left = budget(this.#store.clock, checks.optionsOf('remove', options, CALL));
-    const keys = this.#keys;
-    const homes = [keys.of('jobs', checks.name('id', id)), keys.of('failed', id), keys.of(RESULTS, id)];
-    const others = [keys.of('claims', id), keys.of('delays', id), keys.mark('alone', id), keys.mark('shared', id)];
-    const read = await commit(this.#store, [], [op.get(keys.of('jobs', id))], [], left());
-    const queued = firstOf(read.results[0]);
-    const deletions = [...homes, ...others].map((key) => op.delete(key));
-    const job = queued && unparsedJobIn(queued.value);
-    if (job !== undefined) deletions.push(...leaving(keys, id, job));
-    if (job?.group !== undefined) deletions.push(op.delete(keys.behind(id)), op.delete(keys.line(job.group) + id));
-    const write = (operations: readonly Operation[]): Promise<TxnResult> =>
-      commit(this.#store, [], operations, [], left());
-    const { results } = await write([...deletions, freeingId(keys.receipt(id))]).catch((error: unknown) => {
-      // A full store without any reserve takes only deletions. A receipt then keeps the id in use until it expires.
-      if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
-      return write(deletions);
-    });
-    return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
+    return await removeJob(this.#store, this.#keys, checks.name('id', id), left);
   }
 
   /** Keeps all workers from starting jobs until resume(). Running jobs go on, and jobs can still be added. */

@@ -14,12 +14,13 @@ import { warn } from '../retry.js';
 import { Attempt, type Workplace } from './attempt.js';
 import { type Choice, type Claim, Claims, type DoneJob } from './claims.js';
 import { Isolation, type Neighbour } from './isolation.js';
-import { jobIn } from './keys.js';
+import { type Company, jobIn } from './keys.js';
 import { Offers, type OffersOwner } from './offers.js';
 import { type JobHandler, WORK, type WorkedQueue, type WorkOptions } from './options.js';
 import { OwnClaims } from './own-claims.js';
 import { Presence } from './presence.js';
 import { Steps, type Taken } from './steps.js';
+import { Suspects } from './suspects.js';
 
 export async function work<Type>(
   store: BasicStore,
@@ -60,8 +61,6 @@ export async function work<Type>(
 const SUSPECT_CRASHES = 2;
 /** Shortest pause in milliseconds for a job whose result could not be recorded. */
 const DROPPED_MS = 10_000;
-/** Longest time in milliseconds of a job for which a round trip to the dispatcher matters. */
-const SHORT_MS = 20;
 
 class Worker<Type> implements Neighbour, OffersOwner {
   readonly parallel: number;
@@ -71,6 +70,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
   readonly #ownClaims = new OwnClaims();
   readonly #presence: Presence;
   readonly #isolation: Isolation;
+  readonly #suspects: Suspects;
   readonly #steps: Steps;
   readonly #slots = new Set<Promise<void>>();
   /** The jobs that slots are claiming, running or recording, by id. Isolation knows a job by the object that is kept here. */
@@ -78,7 +78,6 @@ class Worker<Type> implements Neighbour, OffersOwner {
   readonly #attempts = new Map<string, Attempt<Type>>();
   /** The jobs with this worker's claim that no slot knows of, because a response was lost. No other worker can run them. */
   readonly #orphans = new Set<string>();
-  #areJobsShort = false;
   #problem: { readonly error: unknown } | undefined;
 
   constructor(place: Workplace<Type>, parallel: number, ttlMs: number, ends: Linked) {
@@ -87,6 +86,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     this.#ends = ends;
     this.#offers = new Offers(place.store, this);
     this.#presence = new Presence(place, { parallel, ttlMs });
+    this.#suspects = new Suspects(place.store, place.queue.keys, this, this.#offers);
     this.#steps = new Steps(place.claims);
     this.#isolation = Isolation.of(place.store);
   }
@@ -125,6 +125,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   fill(): void {
+    this.#arrange();
     while (this.#slots.size < this.parallel) {
       const claiming = this.#recover() ?? this.#takeNext();
       if (claiming === undefined) return;
@@ -151,6 +152,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   see(response: DispatchResponse, isFirst: boolean): void {
     this.#ownClaims.see(response, isFirst);
+    if (isFirst) this.#suspects.forgetAll();
+    for (const id of response.withdrawn) this.#suspects.forget(id);
     if (isFirst) for (const id of [...this.#attempts.keys(), ...this.#orphans]) this.#review(id);
     for (const { id } of response.claims) this.#review(id);
   }
@@ -185,23 +188,49 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   /** Begins to claim the next job, if any may start now. */
   #takeNext(): Promise<Claim | undefined> | undefined {
-    const choice = this.#choose(this.parallel - this.#slots.size);
+    const choice = this.#choose();
     return choice && this.#take(choice);
   }
 
-  #choose(freeSlots: number): Choice | undefined {
-    const [isolation, lease] = [this.#isolation, this.#lease];
-    const offer = lease && this.#offers.first(freeSlots);
-    const isSuspect = offer !== undefined && this.#isSuspect(offer);
-    if (!isSuspect) isolation.withdraw(this);
-    if (offer === undefined || lease === undefined) return undefined;
-    if (isSuspect ? !isolation.request(this, offer) : !isolation.isOpen) return undefined;
-    const { id, modRevision, permit } = offer;
-    this.#offers.take(offer, this.#areJobsShort);
+  /** Goes on with the suspects, and returns whether a job may start. If none may, the offers go back for other workers. */
+  #arrange(): boolean {
+    const lease = this.#lease;
+    if (lease !== undefined) this.#suspects.pursue(lease);
+    const mayStart = this.#isolation.isOpen || this.#isolation.isClearedFor(this);
+    if (!mayStart) this.#offers.returnAll();
+    return mayStart;
+  }
+
+  /** Chooses the job for a free slot, or for the slot whose job `doneId` is done. */
+  #choose(doneId?: string): Choice | undefined {
+    const [isolation, offers, lease] = [this.#isolation, this.#offers, this.#lease];
+    if (lease === undefined) return undefined;
+    while (this.#arrange()) {
+      const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + (doneId === undefined ? 0 : 1) : 1;
+      const offer = (doneId === undefined ? undefined : offers.successorOf(doneId)) ?? offers.first(freeSlots);
+      if (offer === undefined) return undefined;
+      if (!this.#isSuspect(offer)) {
+        isolation.withdraw(this);
+        return this.#choiceOf(offer, lease, isolation.isSingle ? 'alone' : 'shared');
+      }
+      // The process may be idle once this slot has recorded its result.
+      if (doneId !== undefined) return undefined;
+      if (isolation.mayRequest && isolation.isIdle) isolation.request(this);
+      if (isolation.isClearedFor(this)) {
+        isolation.hold(offer);
+        return this.#choiceOf(offer, lease, 'alone');
+      }
+      this.#suspects.decline(offer.id);
+    }
+    return undefined;
+  }
+
+  #choiceOf(offer: JobOffer, lease: Lease, company: Company): Choice {
+    const { id, modRevision, permit, follows } = offer;
+    this.#offers.take(offer);
     this.#busy.set(id, offer);
     this.#orphans.delete(id);
-    const company = isSuspect || isolation.isSingle ? 'alone' : 'shared';
-    return { id, lease, company, crashes: offer, modRevision, permit };
+    return { id, lease, company, crashes: offer, modRevision, permit, isSuccessor: follows !== '' };
   }
 
   #isSuspect({ alone, shared }: JobOffer): boolean {
@@ -217,17 +246,15 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   /** Runs a job. If it is done, records that and claims the next one. */
   async #advance(claim: Claim): Promise<Claim | undefined> {
-    const { store, claims } = this.#place;
-    const begunMs = store.clock.nowMs();
+    const { claims } = this.#place;
     let next: Choice | undefined;
     let taken = 'apart' as Taken;
     this.#offers.claimed(claim.revision);
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the job.
       this.#attempts.delete(claim.id);
-      this.#areJobsShort = store.clock.nowMs() - begunMs < SHORT_MS;
       // An orphan gets the slot first, or it would wait for the end of the backlog.
-      if (this.#orphans.size === 0) next = this.#choose(this.parallel - this.#slots.size + 1);
+      if (this.#orphans.size === 0) next = this.#choose(claim.id);
       if (next !== undefined) taken = await this.#steps.take({ ...done, next });
       if (taken === 'apart') await claims.finish(done);
     });
@@ -235,6 +262,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
     if (next === undefined) return undefined;
     // The release may have left an orphan for another slot.
     this.fill();
+    // Only the write of the result could pass the turn to a successor.
+    if (taken === 'apart' && next.isSuccessor) taken = undefined;
     if (taken === undefined) this.#release(next.id);
     return taken === 'apart' ? await this.#take(next) : taken;
   }

@@ -130,7 +130,7 @@ test('the store sorts a queue a bounded number of times, however long the queue 
   assert.ok(ranges.calls.filter(({ arguments: [request] }) => request.sortTarget === 'CREATE').length < 40);
 });
 
-test('a job whose delay ends takes its old turn and its priority in a long queue', async () => {
+test('a job whose delay ends joins at the back of its priority in a long queue', async () => {
   const store = testStore();
   const queue = store.queue<string>('q');
   await queue.add('old', { delayMs: 10_500 });
@@ -144,7 +144,7 @@ test('a job whose delay ends takes its old turn and its priority in a long queue
   await store.clock.advance(110_000);
   assert.deepEqual(
     ['old', 'urgent', 'new'].map((value) => started.indexOf(value)),
-    [11, 21, 102],
+    [102, 21, 101],
   );
   await store.close();
 });
@@ -234,4 +234,29 @@ test('workers finish each job of a long queue, despite crashes, failures, compac
     for (let step = 0; step < 100 && (await left()) > 0; step += 1) await store.clock.advance(2_000);
     assert.deepEqual([done.size, await left()], [300, 0], `seed ${seed}`);
   }
+});
+
+test('an urgent job does not wait until the jobs that have just fallen due are read', async () => {
+  const store = testStore();
+  const [queue, started] = [store.queue('q'), [] as unknown[]];
+  await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, delayMs: 5_000 })));
+  void store
+    .another({ delayMs: 10 })
+    .queue('q')
+    .work(({ value }) => started.push(value));
+  await waitUntil(() => store.clock.advance(50).then(() => started.length > 0), 'the first job');
+  await queue.add('urgent', { priority: 1 });
+  await store.clock.advance(150);
+  assert.ok(started.includes('urgent'), started.join());
+});
+
+test('groups with backlogs take turns with the unread jobs of a long queue', async () => {
+  const store = testStore();
+  const [queue, started] = [store.queue<string>('q'), [] as string[]];
+  for (const group of 'abcdefghijkl') await queue.addMany(Array.from({ length: 10 }, () => ({ value: group, group })));
+  for (let job = 0; job < 40; job += 1) await queue.add('.');
+  void queue.work(({ value }) => new Promise((resolve) => store.clock.after(100, () => resolve(started.push(value)))));
+  await waitUntil(() => store.clock.advance(100).then(() => started.length >= 64), 'two rounds');
+  const round = (from: number, to: number): string => started.slice(from, to).toSorted().join('');
+  assert.deepEqual([round(0, 52), round(52, 64)], [`${'.'.repeat(40)}abcdefghijkl`, 'abcdefghijkl']);
 });

@@ -74,7 +74,7 @@ for (const kind of STORES) {
     assert.deepEqual(await queue.counts(), { running: 0, waiting: 3, delayed: 1, failed: 0, workers: 1, paused: true });
     await queue.resume();
     await waitUntil(() => started.length === 5, 'the other jobs start');
-    assert.deepEqual(started, ['bad', 'slow', 'bad', 'soon', 'plain']);
+    assert.deepEqual(started, ['bad', 'slow', 'bad', 'plain', 'soon']);
     stopping.abort();
     await working;
 

@@ -87,7 +87,7 @@ export class Ledger {
   /** Checks the final state, in which every job has ended. */
   judge(state: StoreState): void {
     for (const { name } of entriesOf(state, KEYS.prefix)) {
-      const mayStay = /^(done|failed|\.queue\/(workers|remembered|permits|results))\//.test(name);
+      const mayStay = /^(done|failed|\.queue\/(workers|remembered|permits|results|clearing))\//.test(name);
       require(mayStay, 'job stuck', () => `the key ${name} has outlived its job`);
     }
   }

@@ -2,61 +2,30 @@
  * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher offers jobs
  * from the copy, which lags behind the store.
  *
- * The copy holds only the front of a long queue: the waiting jobs before its *horizon*, and the jobs with a claim or a crash. The horizon
- * moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that it may be ready.
+ * A job that comes back *rejoins* the line at its end, and so does the next job of a group. That one rule makes the queue fair.
+ *
+ * The copy holds only the front of a long queue: the waiting jobs before its *horizon*, and the jobs that have a claim or a crash, or have
+ * rejoined. The horizon moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that
+ * it may be ready.
  */
 import type { JobRevision } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
-import type { WatchEvent } from '../../../store/backend.js';
+import { textOf } from '../../../arguments/values.js';
+import type { KeyValue, WatchEvent } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
 import { type KeyName, type KeyState, type QueueKeys, stateOf } from '../keys.js';
+import { BacklogJob } from './backlog-job.js';
 import { PAGES_MAX, Pages } from './pages.js';
-import { byPriorityAndAge, NOT_READY, type Rank, type Ranked, ReadyJobs } from './ready-jobs.js';
+import { byPriorityAndAge, hasRejoined, type Rank, ReadyJobs } from './ready-jobs.js';
 
 /** Most jobs that are read at a time with their values. */
 const LOOKUPS_MAX = 16;
+/** Most pages of rejoined jobs that are kept beside the front. Further ones fall back to the order in which they were added. */
+const REJOINED_PAGES_MAX = 5;
+/** Most ended turns that are remembered. Each is needed only until its group gets the next turn. */
+const ENDED_TURNS_MAX = 2_000;
 /** The horizon before the first job. */
 const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
-
-/** The keys of one job. */
-export class BacklogJob implements Ranked {
-  readonly id: string;
-  /** Revision at which the job was added; 0 if only other keys have this id. */
-  addedRevision = 0;
-  /** Revision at which the job's value was last written. */
-  modRevision = 0;
-  priority = 0;
-  isDelayed = false;
-  /** Whether the job waits for its turn in its group. */
-  isBehind = false;
-  claim: KeyState | undefined;
-  ranked: KeyState | undefined;
-  alone: KeyState | undefined;
-  shared: KeyState | undefined;
-  heapIndex: number = NOT_READY;
-  /** The `modRevision` at which a worker has found that it cannot run this key. */
-  skippedRevision = 0;
-  isOffered = false;
-  /** False if only the claim and the crashes are certain, because the job's other keys have not been read. */
-  isKnown: boolean;
-
-  constructor(id: string, isKnown: boolean) {
-    this.id = id;
-    this.isKnown = isKnown;
-  }
-
-  get rankRevision(): number {
-    return this.ranked?.modRevision ?? this.addedRevision;
-  }
-
-  get isHeldBack(): boolean {
-    return this.isDelayed || this.isBehind;
-  }
-
-  get isWaiting(): boolean {
-    return this.addedRevision > 0 && this.claim === undefined && !this.isDelayed;
-  }
-}
 
 /** The changes of one read or one batch of events. */
 export interface BacklogChanges {
@@ -88,6 +57,10 @@ export class Backlog {
   readonly #entries = new Map<string, BacklogJob>();
   /** The entries that must be read, because they may be ready. */
   readonly #unknown = new Set<BacklogJob>();
+  /** The revision at which each line's latest turn has ended, oldest first. */
+  readonly #endedTurns = new Map<string, number>();
+  /** The place that was deleted last. If the same revision writes the line's `turn` key, the place's job has the turn. */
+  #leftPlace: KeyState | undefined;
   #changes = noChanges();
   /** True once a job may have no entry. */
   #isPartial = false;
@@ -104,7 +77,7 @@ export class Backlog {
   }
 
   get size(): number {
-    return this.#entries.size;
+    return this.#entries.size + this.#endedTurns.size;
   }
 
   /** Reads the present state. Call this once, before everything else. */
@@ -119,37 +92,69 @@ export class Backlog {
     const isLong = jobs.count > this.#pageJobs;
     const prefixes = [keys.mark('alone', ''), keys.mark('shared', ''), keys.paused, keys.permits];
     if (!isLong) prefixes.push(keys.of('jobs', ''), keys.of('delays', ''), keys.behind(''), keys.priorities);
-    const others = await Promise.all(
-      prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call })),
-    );
+    const [others, lines] = await Promise.all([
+      Promise.all(prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call }))),
+      isLong ? undefined : store.kv.range({ prefix: keys.groups, revision, ...call }),
+    ]);
     this.#isPartial = isLong;
     this.#horizon = isLong ? FRONT : undefined;
     for (const { keyValues } of [claims, ...others]) for (const found of keyValues) this.#see(stateOf(found), true);
+    for (const found of lines?.keyValues ?? []) this.#readTurn(found);
     return this.#changed(revision, undefined);
   }
 
-  /** Whether lookUp() or extend() has something to read. */
+  #readTurn({ key, value, modRevision }: KeyValue): void {
+    const line = textOf(key);
+    const entry = this.#keys.lineIn(line) === line ? this.#entries.get(textOf(value)) : undefined;
+    if (entry !== undefined) Object.assign(entry, { line, rejoinedRevision: modRevision });
+  }
+
+  /** Whether extend() has something to read. */
   get isLacking(): boolean {
-    return this.#unknown.size > 0 || (this.#horizon !== undefined && this.ready.size < this.#pageJobs / 4);
+    return this.#horizon !== undefined && this.#frontJobs < this.#pageJobs / 4;
   }
 
-  /** Reads the jobs that events have named. No event may be applied meanwhile. */
+  /** Whether lookUp() has something to read. */
+  get hasUnknown(): boolean {
+    return this.#unknown.size > 0;
+  }
+
+  /** Number of ready jobs that come before the unread ones. */
+  get #frontJobs(): number {
+    return this.ready.size - Math.min(this.ready.rejoined, this.#rejoinedMax);
+  }
+
+  get #rejoinedMax(): number {
+    return REJOINED_PAGES_MAX * Backlog.pageJobs;
+  }
+
+  get(id: string): BacklogJob | undefined {
+    return this.#entries.get(id);
+  }
+
+  /** Reads a few of the jobs that events have named. Events go on meanwhile, and a job that they change is read again. */
   async lookUp(store: BasicStore, call: CallOptions, see: See): Promise<void> {
-    const pages = new Pages(store, this.#keys, this.#pageJobs, this.revision, call);
-    while (this.#unknown.size > 0) {
-      const entries: BacklogJob[] = [];
-      for (const entry of this.#unknown) if (entries.push(entry) === LOOKUPS_MAX) break;
-      const jobs = await Promise.all(entries.map(({ id }) => pages.job(id)));
-      for (const entry of entries)
-        Object.assign(entry, { addedRevision: 0, isDelayed: false, isBehind: false, isKnown: true });
-      for (const found of jobs.flat()) this.#see(found, true);
-      await see(this.#changed(this.revision, entries));
+    const { revision } = this;
+    const pages = new Pages(store, this.#keys, this.#pageJobs, revision, call);
+    const entries: BacklogJob[] = [];
+    for (const entry of this.#unknown) if (entries.push(entry) === LOOKUPS_MAX) break;
+    const read = await Promise.all(entries.map(async (entry) => ({ entry, keys: await pages.job(entry.id) })));
+    const current = read.filter(({ entry }) => entry.seenRevision <= revision);
+    for (const { entry, keys } of current) {
+      Object.assign(entry, { addedRevision: 0, isDelayed: false, isBehind: false, isKnown: true });
+      for (const found of keys) this.#see(found, true);
     }
+    await see(
+      this.#changed(
+        this.revision,
+        current.map(({ entry }) => entry),
+      ),
+    );
   }
 
-  /** Moves the horizon on until enough jobs are ready, if few are. No event may be applied meanwhile. */
+  /** Moves the horizon on until enough jobs are ready. No event may be applied meanwhile. */
   async extend(store: BasicStore, call: CallOptions, see: See): Promise<void> {
-    if (this.#horizon === undefined || !this.isLacking) return;
+    if (this.#horizon === undefined) return;
     // The first page is short, so that the first job starts soon.
     if (this.#horizon !== FRONT) {
       const { count } = await store.kv.range({ prefix: this.#keys.of('jobs', ''), countOnly: true, ...call });
@@ -161,7 +166,7 @@ export class Backlog {
     for (const priority of priorities) {
       let from: number | undefined = this.#horizon.priority === priority ? this.#horizon.rankRevision : 0;
       while (from !== undefined) {
-        if (this.ready.size >= this.#pageJobs / 2) return;
+        if (this.#frontJobs >= this.#pageJobs / 2) return;
         const { jobs, next } = await pages.page(priority, from, priorities);
         this.#horizon =
           next === undefined ? { priority: priority - 1, rankRevision: 0 } : { priority, rankRevision: next };
@@ -207,13 +212,16 @@ export class Backlog {
 
   /** Applies the events of whole revisions. */
   apply(events: readonly WatchEvent[], revision: number): BacklogChanges {
-    if (this.ready.size > this.#readyMax) this.#shorten();
+    if (this.#frontJobs > this.#readyMax) this.#shorten();
     const changed = new Set<BacklogJob>();
     let hasPauseChanged = false;
     for (const { type, keyValue } of events) {
       const entry = this.#see(stateOf(keyValue), type === 'put');
       if (entry === 'pause') hasPauseChanged = true;
-      else if (entry !== undefined) changed.add(entry);
+      else if (entry !== undefined) {
+        entry.seenRevision = keyValue.modRevision;
+        changed.add(entry);
+      }
     }
     return this.#changed(revision, hasPauseChanged ? undefined : changed);
   }
@@ -224,7 +232,8 @@ export class Backlog {
       return;
     if (entry.isKnown && (entry.addedRevision > 0 || entry.isHeldBack)) {
       const isBeyond = this.#horizon !== undefined && byPriorityAndAge(entry, this.#horizon) >= 0;
-      if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : isBeyond)) return;
+      const keepsTurn = hasRejoined(entry) && this.ready.rejoined <= this.#rejoinedMax;
+      if (!(entry.isHeldBack ? this.#entries.size > this.#pageJobs : isBeyond && !keepsTurn)) return;
       this.#isPartial = true;
     }
     this.ready.delete(entry);
@@ -233,13 +242,15 @@ export class Backlog {
 
   /** Moves the horizon back, so that about one page of jobs is ready. */
   #shorten(): void {
-    const ready = this.ready.sorted();
-    const { priority, rankRevision } = ready[this.#pageJobs - 1] as BacklogJob;
+    const ready = this.ready.byAge();
+    let rejoined = 0;
+    const front = ready.filter((entry) => !hasRejoined(entry) || ++rejoined > this.#rejoinedMax);
+    const { priority, rankRevision } = front[this.#pageJobs - 1] as BacklogJob;
     const horizon = { priority, rankRevision: rankRevision + 1 };
     if (this.#horizon === undefined || byPriorityAndAge(horizon, this.#horizon) < 0) this.#horizon = horizon;
     this.#isPartial = true;
     for (const entry of ready) this.prune(entry);
-    this.#readyMax = this.ready.size + this.#pageJobs;
+    this.#readyMax = this.#frontJobs + this.#pageJobs;
   }
 
   /** Makes the entry for the keys of a job in a page, unless the job has one. */
@@ -273,33 +284,60 @@ export class Backlog {
       return 'pause';
     }
     const name = this.#keys.parse(found.key);
-    if (name === undefined) {
-      this.#seeOther(found.key, exists);
-      return undefined;
-    }
-    let entry = this.#entries.get(name.id);
-    if (entry === undefined) {
-      entry = new BacklogJob(name.id, !this.#isPartial);
-      this.#entries.set(name.id, entry);
-    }
-    this.ready.delete(entry);
+    if (name === undefined) return this.#seeOther(found, exists);
+    const entry = this.#changing(name.id);
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isKnown = true;
     // A page that was read after the wait had ended may have taken the job for one without a priority.
     const isMissed = name.kind === 'delays' ? !entry.isDelayed : name.kind === 'behind' && !entry.isBehind;
     if (isMissed && !exists && entry.addedRevision > 0) entry.isKnown = false;
+    if (!exists && (name.kind === 'delays' || name.kind === 'claims')) entry.rejoinedRevision = found.modRevision;
     this.#record(entry, name, exists ? found : undefined);
     return entry;
   }
 
-  #seeOther(key: string, exists: boolean): void {
+  /** Returns a job's entry, taken out of the ready jobs. */
+  #changing(id: string): BacklogJob {
+    let entry = this.#entries.get(id);
+    if (entry === undefined) {
+      entry = new BacklogJob(id, !this.#isPartial);
+      this.#entries.set(id, entry);
+    }
+    this.ready.delete(entry);
+    return entry;
+  }
+
+  #seeOther(found: KeyState, exists: boolean): BacklogJob | undefined {
     const { permits } = this.#keys;
-    const line = this.#keys.lineIn(key);
-    if (line !== undefined) this.#changes.groups.push({ line, hasTurn: exists && key === line });
-    else if (key.startsWith(permits)) {
-      const [periodMs = 0, permit = 0] = key.slice(permits.length).split('/', 2).map(Number);
+    const line = this.#keys.lineIn(found.key);
+    if (line !== undefined) {
+      const entry = this.#seeLine(line, found, exists);
+      this.#changes.groups.push({ line, hasTurn: entry !== undefined });
+      return entry;
+    }
+    if (found.key.startsWith(permits)) {
+      const [periodMs = 0, permit = 0] = found.key.slice(permits.length).split('/', 2).map(Number);
       this.#changes.permits.push({ periodMs, permit, isTaken: exists });
     }
+    return undefined;
+  }
+
+  /** Follows an event of a line. Returns the job that has got the turn, if any. */
+  #seeLine(line: string, found: KeyState, exists: boolean): BacklogJob | undefined {
+    const [ended, place] = [this.#endedTurns, this.#leftPlace];
+    if (found.key !== line) {
+      if (!exists) this.#leftPlace = found;
+    } else if (!exists) {
+      ended.set(line, found.modRevision);
+      if (ended.size > ENDED_TURNS_MAX) ended.delete(ended.keys().next().value as string);
+    } else if (place?.modRevision === found.modRevision && place.key.startsWith(line)) {
+      const entry = this.#changing(place.key.slice(line.length));
+      entry.line = line;
+      entry.rejoinedRevision = Math.max(entry.rejoinedRevision, ended.get(line) ?? 0);
+      ended.delete(line);
+      return entry;
+    }
+    return undefined;
   }
 
   #claim(entry: BacklogJob, found: KeyState | undefined): void {

@@ -45,14 +45,15 @@ export class Dispatcher {
   readonly #ends = new AbortController();
   readonly #workers = new Set<Applicant>();
   #hasRead = false;
+  #isLookingUp = false;
   #problem: { readonly error: unknown } | undefined;
 
   constructor(store: BasicStore, queue: string) {
     this.#store = store;
     this.#keys = new QueueKeys(queue);
     this.#backlog = new Backlog(this.#keys);
-    this.#dealer = new Dealer(store, this.#backlog);
     this.#groups = new Groups(store, this.#keys, this.ended);
+    this.#dealer = new Dealer(store, this.#backlog, (line) => this.#groups.successorIn(line));
     this.#follow().then(() => this.#ends.abort(), this.fail);
   }
 
@@ -101,28 +102,29 @@ export class Dispatcher {
     )) {
       const last = events.at(-1);
       if (last !== undefined) await this.#see(backlog.apply(events, last.keyValue.modRevision));
-      // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap.
-      if (backlog.isLacking) await this.#readMore();
+      if (backlog.hasUnknown && !this.#isLookingUp) this.#lookUp().catch(this.fail);
+      // The first pages are read once the watch has begun, so that a compaction meanwhile leaves no gap. The events wait for a page.
+      while (backlog.isLacking && !signal.aborted)
+        await persist(store, signal, () => backlog.extend(store, { signal }, this.#see));
     }
   }
 
-  /** Reads what the backlog lacks of a long queue. The workers go on meanwhile, and the events wait. */
-  async #readMore(): Promise<void> {
+  /** Runs beside the events, so that an urgent job need not wait until thousands that have just fallen due are read. */
+  async #lookUp(): Promise<void> {
     const [store, backlog, signal] = [this.#store, this.#backlog, this.ended];
-    const see = (changes: BacklogChanges): Promise<void> => this.#see(changes);
-    await persist(store, signal, async () => {
-      await backlog.lookUp(store, { signal }, see);
-      while (backlog.isLacking) await backlog.extend(store, { signal }, see);
-    });
+    this.#isLookingUp = true;
+    while (backlog.hasUnknown && !signal.aborted)
+      await persist(store, signal, () => backlog.lookUp(store, { signal }, this.#see));
+    this.#isLookingUp = false;
   }
 
-  async #see(changes: BacklogChanges): Promise<void> {
+  readonly #see = async (changes: BacklogChanges): Promise<void> => {
     const { groups, leftovers } = changes;
     this.#dealer.see(changes);
     for (const { line, hasTurn } of groups) this.#groups.see(line, hasTurn);
     for (let from = 0; from < leftovers.length; from += SWEPT_MAX)
       await this.#sweep(leftovers.slice(from, from + SWEPT_MAX));
-  }
+  };
 
   /** Deletes marks that have outlived their jobs. */
   async #sweep(marks: readonly KeyState[]): Promise<void> {

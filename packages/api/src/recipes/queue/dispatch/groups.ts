@@ -1,7 +1,7 @@
 /**
  * Gives the jobs of each group their turns. A job with a group is added *behind*, which hides it like a delay, and gets a *place* in its
  * group's *line*. When a group has no `turn` key, one transaction writes that key and releases the first job in the line. The job is then
- * like any other, and its end deletes the `turn` key. keys.ts lists the keys.
+ * like any other, and its end deletes the `turn` key, or passes it to the job's successor (dealer.ts). keys.ts lists the keys.
  *
  * New jobs join at the back of a line. A dispatcher that lags is therefore late, but never wrong about which job is first.
  */
@@ -22,6 +22,9 @@ import { afterFolder, PAGES_MAX, SORT_DEADLINE_MS } from './pages.js';
 /** Most groups in one transaction, and most that a scan contributes. etcd allows 128 operations. */
 const BATCH_MAX = 100;
 const SCANNED_MAX = 50;
+/** Most keys in one read of a scan, and most lines that a scan sorts by their age. */
+const SCAN_KEYS_MAX = 2_000;
+const SORTED_LINES_MAX = 50_000;
 /** Most changed groups that are remembered. A scan finds the others. */
 const CHANGED_MAX = 10_000;
 /** Most places of a line that is read whole for each turn. */
@@ -31,8 +34,11 @@ const FRONTS_MAX = 1_000;
 /** Shortest pause in milliseconds between two scans of all groups, and the pause as a multiple of a scan's duration. */
 const SCAN_PAUSE_MS = 60_000;
 const SCAN_PAUSE_FACTOR = 20;
+/** Milliseconds between two looks at the worker whose removed job keeps a turn, and most looks. */
+const KEPT_LOOK_MS = 2_000;
+const KEPT_LOOKS_MAX = 300;
 
-interface Place {
+export interface GroupPlace {
   readonly id: string;
   readonly revision: number;
 }
@@ -44,10 +50,14 @@ export class Groups {
   /** The lines that may lack a turn. */
   readonly #changed = new Set<string>();
   /** The first places of long lines, last first. Some may have gone since. */
-  readonly #fronts = new Map<string, Place[]>();
+  readonly #fronts = new Map<string, GroupPlace[]>();
   #frontPlaces = 0;
   /** The key at which the running scan goes on. */
   #scanFrom: Uint8Array | undefined;
+  /** The lines that the scan has found and not yet served, oldest last. */
+  #scanned: string[] = [];
+  /** The lines whose turns removed jobs keep, each with the revision of its `turn` key and the number of looks at it. */
+  readonly #kept = new Map<string, { readonly revision: number; looks: number; isAwaited: boolean }>();
   #isScanDue = true;
   #scanBegunMs = 0;
   #scanPauseMs = SCAN_PAUSE_MS;
@@ -62,10 +72,10 @@ export class Groups {
 
   /** Number of records in memory. */
   get size(): number {
-    return this.#changed.size + this.#frontPlaces;
+    return this.#changed.size + this.#frontPlaces + this.#scanned.length + this.#kept.size;
   }
 
-  /** Reports a change of a line. `hasTurn` says that the change has written the line's `turn` key. */
+  /** Reports a change of a line. `hasTurn` says that the change has given a job the turn. */
   see(line: string, hasTurn: boolean): void {
     if (hasTurn) this.#changed.delete(line);
     else if (this.#changed.size < CHANGED_MAX) this.#changed.add(line);
@@ -78,14 +88,17 @@ export class Groups {
     onAbort(signal, () => this.#wake());
     let hasLines = false;
     while (!signal.aborted) {
-      const lines = new Set(await persist(store, signal, () => this.#scan()));
+      if (this.#scanned.length === 0) await persist(store, signal, () => this.#scan());
+      const lines = new Set(this.#scanned.splice(-SCANNED_MAX));
+      if (lines.size > 0)
+        this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (store.clock.nowMs() - this.#scanBegunMs));
       for (const line of this.#changed) {
         this.#changed.delete(line);
         if (lines.add(line).size === BATCH_MAX) break;
       }
       hasLines ||= lines.size > 0;
       await persist(store, signal, () => this.#advance([...lines]), isRetryable);
-      if (this.#scanFrom !== undefined || this.#isScanDue) continue;
+      if (this.#scanned.length > 0 || this.#scanFrom !== undefined || this.#isScanDue) continue;
       if (hasLines) this.#scanLater();
       hasLines = false;
       if (this.#changed.size === 0 && !signal.aborted) await new Promise<void>((resolve) => (this.#wake = resolve));
@@ -103,21 +116,30 @@ export class Groups {
     this.#stopTimer ??= this.#store.clock.after(this.#scanPauseMs, scan, true);
   }
 
-  /** Returns the next lines of the scan, if one is running or due. The scan jumps over the rest of a long line. */
-  async #scan(): Promise<readonly string[]> {
-    const { clock } = this.#store;
+  /** Finds the next lines of the scan, if one is running or due. The scan jumps over the rest of a long line. */
+  async #scan(): Promise<void> {
     const all = prefixRange(octets(this.#keys.groups));
     if (this.#scanFrom === undefined) {
-      if (!this.#isScanDue) return [];
+      if (!this.#isScanDue) return;
       this.#isScanDue = false;
       this.#scanFrom = all.key;
-      this.#scanBegunMs = clock.nowMs();
+      this.#scanBegunMs = this.#store.clock.nowMs();
     }
-    const { keyValues, more } = await this.#range({ ...all, key: this.#scanFrom, limit: SCANNED_MAX, keysOnly: true });
-    const last = more ? keyValues.at(-1)?.key : undefined;
-    this.#scanFrom = last && afterFolder(last, all.key.length);
-    this.#scanPauseMs = Math.max(SCAN_PAUSE_MS, SCAN_PAUSE_FACTOR * (clock.nowMs() - this.#scanBegunMs));
-    return keyValues.flatMap(({ key }) => this.#keys.lineIn(textOf(key)) ?? []);
+    const ages = new Map<string, number>();
+    let key: Uint8Array | undefined = this.#scanFrom;
+    for (let limit = SCANNED_MAX; key !== undefined && ages.size < SORTED_LINES_MAX; ) {
+      const { keyValues, more }: RangeResult = await this.#range({ ...all, key, limit, keysOnly: true });
+      const before = ages.size;
+      for (const found of keyValues) {
+        const line = this.#keys.lineIn(textOf(found.key));
+        if (line !== undefined) ages.set(line, Math.min(found.modRevision, ages.get(line) ?? Infinity));
+      }
+      const last = more ? keyValues.at(-1)?.key : undefined;
+      key = last && afterFolder(last, all.key.length);
+      limit = Math.min(Math.max(SCANNED_MAX, SHORT_PLACES_MAX * (ages.size - before)), SCAN_KEYS_MAX);
+    }
+    this.#scanFrom = key;
+    this.#scanned = [...ages].toSorted(([, one], [, other]) => other - one).map(([line]) => line);
   }
 
   /** A step whose condition is false needs no repetition: the change that made it false is reported to see(). */
@@ -137,13 +159,11 @@ export class Groups {
     const read = await this.#range({ ...prefixRange(octets(line)), limit: SHORT_PLACES_MAX });
     const [turn] = read.keyValues;
     if (turn !== undefined && textOf(turn.key) === line) {
-      const id = textOf(turn.value);
-      const [job, behind] = await Promise.all([keys.of('jobs', id), keys.behind(id)].map(this.#revisionOf));
-      if (job !== 0 && behind === 0) return undefined;
+      if (await this.#isInUse(line, turn)) return undefined;
       return op.txn([when.modRevision(line, '=', turn.modRevision)], [op.delete(line)]);
     }
-    if (!read.more) this.#keepFront(line, []);
-    const first = read.more ? await this.#firstOfLong(line, read.count) : inOrder(line, read.keyValues)[0];
+    this.#kept.delete(line);
+    const first = await this.#firstOf(line, read, false);
     if (first === undefined) return undefined;
     const { id, revision } = first;
     return op.txn(
@@ -156,17 +176,65 @@ export class Groups {
     );
   }
 
-  /** The store sorts the whole line for each page, so a page is a fixed share of the line. */
-  async #firstOfLong(line: string, count: number): Promise<Place | undefined> {
+  async #isInUse(line: string, turn: KeyValue): Promise<boolean> {
+    const keys = this.#keys;
+    const holder = textOf(turn.value);
+    const worker = keys.keeperIn(holder);
+    if (worker !== undefined) return (await this.#revisionOf(worker)) !== 0 && this.#looksAgain(line, turn.modRevision);
+    const [job, behind] = await Promise.all([
+      this.#revisionOf(keys.of('jobs', holder)),
+      this.#revisionOf(keys.behind(holder)),
+    ]);
+    return job !== 0 && behind === 0;
+  }
+
+  /**
+   * Plans the next look at a turn that a removed job keeps (removal.ts), because its worker may die. Returns false after the last look: a
+   * worker that never got the response to its claim knows nothing of the turn.
+   */
+  #looksAgain(line: string, revision: number): boolean {
+    const known = this.#kept.get(line);
+    const kept = known?.revision === revision ? known : { revision, looks: 0, isAwaited: false };
+    this.#kept.set(line, kept);
+    if (kept.isAwaited) return true;
+    kept.isAwaited = true;
+    const look = (): void => {
+      kept.isAwaited = false;
+      this.see(line, false);
+    };
+    this.#store.clock.after(KEPT_LOOK_MS, look, true);
+    return ++kept.looks <= KEPT_LOOKS_MAX;
+  }
+
+  /** Returns the first job that waits in a line. The reads ask no quorum, and an error means none, because the result is only advice. */
+  successorIn(line: string): Promise<GroupPlace | undefined> {
+    return this.#range({ ...placesOf(line), limit: SHORT_PLACES_MAX, serializable: true })
+      .then((read) => this.#firstOf(line, read, true))
+      .catch(() => undefined);
+  }
+
+  /** Finds the first place, given a `read` of a few. The store sorts a long line for each page, so a page is a fixed share of the line. */
+  async #firstOf(
+    line: string,
+    { keyValues, more, count }: RangeResult,
+    serializable: boolean,
+  ): Promise<GroupPlace | undefined> {
+    if (!more) {
+      this.#keepFront(line, []);
+      return inOrder(line, keyValues)[0];
+    }
     const kept = this.#fronts.get(line) ?? [];
     for (let first = kept.at(-1); first !== undefined; first = kept.at(-1)) {
-      if ((await this.#revisionOf(line + first.id)) === first.revision) return first;
-      // A repetition after an error may overlap the reads of the failed round.
+      const read = await this.#range({ key: octets(line + first.id), keysOnly: true, serializable });
+      if (read.keyValues[0]?.modRevision === first.revision) return first;
+      // A member that lags may not have the place yet.
+      if (read.revision < first.revision) return undefined;
+      // Another call may have changed the front meanwhile.
       if (kept.at(-1) !== first || this.#fronts.get(line) !== kept) break;
       kept.pop();
       this.#frontPlaces -= 1;
     }
-    const places = { ...prefixRange(octets(line)), key: octets(`${line}\0`) };
+    const places = { ...placesOf(line), serializable };
     const limit = SHORT_PLACES_MAX + Math.floor(count / PAGES_MAX);
     const oldest = await this.#range({ ...places, sortTarget: 'MOD', sortOrder: 'ASCEND', limit, keysOnly: true });
     const maxModRevision = oldest.keyValues.at(-1)?.modRevision;
@@ -177,7 +245,7 @@ export class Groups {
     return front[0];
   }
 
-  #keepFront(line: string, front: Place[]): void {
+  #keepFront(line: string, front: GroupPlace[]): void {
     this.#frontPlaces += front.length - (this.#fronts.get(line)?.length ?? 0);
     if (front.length === 0) this.#fronts.delete(line);
     else this.#fronts.set(line, front);
@@ -191,7 +259,12 @@ export class Groups {
   }
 }
 
-function inOrder(line: string, places: readonly KeyValue[]): readonly Place[] {
+/** Returns the range of a line without its `turn` key. */
+function placesOf(line: string): MessageInit<RangeRequest> {
+  return { ...prefixRange(octets(line)), key: octets(`${line}\0`) };
+}
+
+function inOrder(line: string, places: readonly KeyValue[]): readonly GroupPlace[] {
   return places
     .map(({ key, modRevision, value }) => ({
       id: textOf(key).slice(line.length),

@@ -1,6 +1,7 @@
-/** The jobs that are ready to run, as a binary heap: the highest priority first, and the oldest job within a priority. */
+/** The jobs that are ready to run, as a binary heap: the highest priority first, and within a priority the job that has been ready for longest. */
 import { Heap } from '@quorate/common/heap';
 
+/** A job's position in the order in which the store can sort a queue. */
 export interface Rank {
   readonly priority: number;
   /** Revision at which the job was added. */
@@ -8,6 +9,8 @@ export interface Rank {
 }
 
 export interface Ranked extends Rank {
+  /** Revision since which the job has been ready. It is later than `rankRevision` for a job that has *rejoined* the line. */
+  readonly readyRevision: number;
   /** Orders the jobs that one transaction has added. */
   readonly id: string;
   /** Index in the heap, or NOT_READY. */
@@ -22,22 +25,29 @@ export function byPriorityAndAge(one: Rank, other: Rank): number {
   return other.priority - one.priority || one.rankRevision - other.rankRevision;
 }
 
-export function byRank(one: Ranked, other: Ranked): number {
-  return byPriorityAndAge(one, other) || (one.id < other.id ? -1 : 1);
+/** The order in which jobs start. */
+export function byTurn(one: Ranked, other: Ranked): number {
+  return (
+    other.priority - one.priority ||
+    one.readyRevision - other.readyRevision ||
+    one.rankRevision - other.rankRevision ||
+    (one.id < other.id ? -1 : 1)
+  );
 }
 
-const isBefore = (one: Ranked, other: Ranked): boolean => byRank(one, other) < 0;
+export function hasRejoined(job: Ranked): boolean {
+  return job.readyRevision > job.rankRevision;
+}
+
+const isBefore = (one: Ranked, other: Ranked): boolean => byTurn(one, other) < 0;
 
 export class ReadyJobs<Job extends Ranked> {
+  /** Number of the jobs that have rejoined. */
+  rejoined = 0;
   readonly #heap = new Heap<Job>(isBefore);
 
   get size(): number {
     return this.#heap.size;
-  }
-
-  /** Returns the first job for index 0. Other small indexes have jobs near the front. */
-  at(index: number): Job | undefined {
-    return this.#heap.items[index];
   }
 
   /** Returns the first job that suits. After PASSED_MAX others, it settles for a later job or none. */
@@ -56,18 +66,32 @@ export class ReadyJobs<Job extends Ranked> {
     return best;
   }
 
-  sorted(): readonly Job[] {
-    return this.#heap.items.toSorted(byRank);
+  /** Returns the first jobs in order. */
+  front(count: number): Job[] {
+    const jobs: Job[] = [];
+    for (let job = this.#heap.first; job !== undefined && jobs.length < count; job = this.#heap.first) {
+      jobs.push(job);
+      this.delete(job);
+    }
+    for (const job of jobs) this.add(job);
+    return jobs;
+  }
+
+  byAge(): readonly Job[] {
+    return this.#heap.items.toSorted(byPriorityAndAge);
   }
 
   /** Adds a job unless it is there. Its rank must not change until it is deleted. */
   add(job: Job): void {
-    if (job.heapIndex === NOT_READY) this.#heap.add(job);
+    if (job.heapIndex !== NOT_READY) return;
+    this.#heap.add(job);
+    if (hasRejoined(job)) this.rejoined += 1;
   }
 
   delete(job: Job): void {
     if (job.heapIndex === NOT_READY) return;
     this.#heap.remove(job);
     job.heapIndex = NOT_READY;
+    if (hasRejoined(job)) this.rejoined -= 1;
   }
 }

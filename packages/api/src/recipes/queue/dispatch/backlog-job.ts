@@ -1,0 +1,57 @@
+import type { KeyState } from '../keys.js';
+import { NOT_READY, type Ranked } from './ready-jobs.js';
+
+/** The keys of one job, as a dispatcher knows them. */
+export class BacklogJob implements Ranked {
+  readonly id: string;
+  /** Revision at which the job was added; 0 if only other keys have this id. */
+  addedRevision = 0;
+  /** Revision at which the job's value was last written. */
+  modRevision = 0;
+  /** Revision at which the job was last seen to come back: from a delay or a claim, or after its group's previous turn. */
+  rejoinedRevision = 0;
+  /** Revision of the latest event about the job. */
+  seenRevision = 0;
+  priority = 0;
+  /** The line of the job's group, if the job is known to have the turn there. */
+  line: string | undefined;
+  isDelayed = false;
+  /** Whether the job waits for its turn in its group. */
+  isBehind = false;
+  claim: KeyState | undefined;
+  ranked: KeyState | undefined;
+  alone: KeyState | undefined;
+  shared: KeyState | undefined;
+  heapIndex: number = NOT_READY;
+  /** The `modRevision` at which a worker has found that it cannot run this key. */
+  skippedRevision = 0;
+  isOffered = false;
+  /** False if only the claim and the crashes are certain, because the job's other keys have not been read. */
+  isKnown: boolean;
+
+  constructor(id: string, isKnown: boolean) {
+    this.id = id;
+    this.isKnown = isKnown;
+  }
+
+  get rankRevision(): number {
+    return this.ranked?.modRevision ?? this.addedRevision;
+  }
+
+  /** A new dispatcher has seen no job come back. The last write of the job's value, as for a retry, then stands in for that moment. */
+  get readyRevision(): number {
+    return Math.max(this.rankRevision, this.modRevision, this.rejoinedRevision);
+  }
+
+  get hasCrashed(): boolean {
+    return this.alone !== undefined || this.shared !== undefined;
+  }
+
+  get isHeldBack(): boolean {
+    return this.isDelayed || this.isBehind;
+  }
+
+  get isWaiting(): boolean {
+    return this.addedRevision > 0 && this.claim === undefined && !this.isDelayed;
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * A worker's dealings with *suspects*: jobs that have crashed so often that they must run alone (isolation.ts).
+ *
+ * A busy worker declines a suspect, so that it gets sound jobs, and any idle process can take the suspect. The worker then clears its
+ * process for one suspect at a time, and accepts it again. A key in the store lets only one process do so for each suspect.
+ */
+import type { BasicStore } from '../../store/basic-store.js';
+import type { Lease } from '../../store/leases.js';
+import { op, when } from '../../store/operations.js';
+import { commit } from '../reserve.js';
+import { persist } from '../retry.js';
+import { Isolation, type Neighbour } from './isolation.js';
+import type { QueueKeys } from './keys.js';
+import type { Offers } from './offers.js';
+
+/** Milliseconds before a worker tries again, if another process is being cleared for the same suspect. */
+const RETRY_MS = 5_000;
+
+interface Target {
+  readonly id: string;
+  /** Deletes the key that keeps other processes from being cleared for this job. */
+  readonly unlock: (() => void) | undefined;
+}
+
+export class Suspects {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  readonly #worker: Neighbour;
+  readonly #offers: Offers;
+  readonly #isolation: Isolation;
+  /** The ids of the suspects that the worker has declined, in the order in which it tries them. */
+  readonly #declined = new Set<string>();
+  /** The suspect for which the process is being cleared. */
+  #target: Target | undefined;
+  #isPausing = false;
+
+  constructor(store: BasicStore, keys: QueueKeys, worker: Neighbour, offers: Offers) {
+    this.#store = store;
+    this.#keys = keys;
+    this.#worker = worker;
+    this.#offers = offers;
+    this.#isolation = Isolation.of(store);
+  }
+
+  decline(id: string): void {
+    this.#declined.add(id);
+    this.#offers.decline(id);
+  }
+
+  /** Forgets a job that has changed. Another worker has probably claimed it. */
+  forget(id: string): void {
+    if (this.#declined.delete(id)) this.#offers.accept(id);
+    if (this.#target?.id === id) this.#isolation.withdraw(this.#worker);
+  }
+
+  /** Call this for a new dispatcher, which knows of no declined job. */
+  forgetAll(): void {
+    this.#declined.clear();
+    this.#isolation.withdraw(this.#worker);
+  }
+
+  /** Takes the next step towards running a declined suspect. */
+  pursue(lease: Lease): void {
+    const isolation = this.#isolation;
+    if (this.#target !== undefined && !isolation.isRequestedBy(this.#worker)) {
+      this.#target.unlock?.();
+      this.#target = undefined;
+    }
+    const [id] = this.#declined;
+    if (id !== undefined && isolation.mayRequest && (isolation.isIdle || !this.#isPausing)) {
+      this.#target = { id, unlock: isolation.isIdle ? undefined : this.#lock(id, lease) };
+      isolation.request(this.#worker);
+    }
+    if (this.#target !== undefined && isolation.isClearedFor(this.#worker) && this.#declined.delete(this.#target.id))
+      this.#offers.accept(this.#target.id);
+  }
+
+  /** Begins to write the suspect's key, and returns the function that deletes it. After an error, two processes may be cleared. */
+  #lock(id: string, lease: Lease): () => void {
+    const store = this.#store;
+    const [key, owner] = [this.#keys.clearing(id), String(lease.id)];
+    const locking = commit(store, [when.absent(key)], [op.put(key, owner, { lease: lease.id })]).then(
+      ({ succeeded }) => succeeded,
+      () => true,
+    );
+    void locking.then((mayHold) => mayHold || this.#giveWay(id));
+    const unlock = (): Promise<unknown> => commit(store, [when.value(key, '=', owner)], [op.delete(key)]);
+    // A key that cannot be deleted ends with the lease.
+    return () => void locking.then((mayHold) => mayHold && persist(store, lease.signal, unlock)).catch(() => {});
+  }
+
+  #giveWay(id: string): void {
+    if (this.#target?.id !== id || !this.#declined.delete(id)) return;
+    this.#declined.add(id);
+    this.#isolation.withdraw(this.#worker);
+    this.#isPausing = true;
+    const resume = (): void => {
+      this.#isPausing = false;
+      this.#worker.fill();
+    };
+    this.#store.clock.after(RETRY_MS, resume, true);
+  }
+}

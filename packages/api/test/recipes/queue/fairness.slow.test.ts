@@ -1,0 +1,190 @@
+/** Tests that no job, group or worker holds the others up, under a virtual clock. */
+import assert from 'node:assert/strict';
+import { describe, it, test } from 'node:test';
+import { JobError, type NewJob, Store } from '@quorate/api';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { clientOf, PLACES, wait } from './fleet.js';
+
+function many<Value>(length: number, job: NewJob<Value>): NewJob<Value>[] {
+  return Array.from({ length }, () => job);
+}
+
+/** Lets the jobs of `q` crash twice. */
+async function crashTwice(store: TestStore): Promise<void> {
+  for (const app of [store.another(), store.another()]) {
+    void app.queue('q').work(() => new Promise(() => {}), { parallel: 50, ttlMs: 2_000 });
+    await store.clock.advance(100);
+    app.crash();
+    await store.clock.advance(4_000);
+  }
+}
+
+for (const [place, processOf] of Object.entries(PLACES)) {
+  describe(`with a dispatcher ${place}`, () => {
+    it('groups take turns, as the listing says', async () => {
+      const store = testStore();
+      const [app, queue, runs] = [processOf(store), store.queue<string>('q'), [] as string[]];
+      for (const group of 'cab') await queue.addMany(many(4, { value: group, group }));
+      await queue.add('x');
+      let listed = '';
+      for await (const { value } of queue.jobs({ state: 'waiting' })) listed += value;
+      await queue.pause();
+      void app.queue<string>('q').work(({ value }) => runs.push(value) && wait(app, 100));
+      await store.clock.advance(100);
+      await queue.resume();
+      await store.clock.advance(2_000);
+      assert.deepEqual([runs.join(''), listed], ['cabxcabcabcab', 'cabxcabcabcab']);
+    });
+
+    it('jobs that are put off leave a rate limit to the others, also if each worker lives briefly', async () => {
+      for (const lifeMs of [1_000, 6_000]) {
+        const store = testStore();
+        await store.queue('q').addMany([...many(20, { value: 'busy' }), { value: 'other', delayMs: 1 }]);
+        const runs: unknown[] = [];
+        for (let livedMs = 0; livedMs < 6_000; livedMs += lifeMs) {
+          const stop = new AbortController();
+          const queue = processOf(store).queue('q', { rateLimit: { count: 5, perMs: 1_000 } });
+          const busy = new JobError('busy', { postponeMs: 100 });
+          void queue.work(({ value }) => assert.ok(runs.push(value) && value === 'other', busy), {
+            signal: stop.signal,
+          });
+          await store.clock.advance(lifeMs);
+          stop.abort();
+        }
+        assert.equal(runs.indexOf('other'), 20);
+      }
+    });
+
+    it('the result of a slow job carries the next claim, also in a group and under a rate limit', async (t) => {
+      for (const [job, options] of [
+        [{}],
+        [{ group: 'g' }],
+        [{ group: 'g' }, { rateLimit: { count: 99, perMs: 9_000 } }],
+      ]) {
+        const store = testStore();
+        const [app, runs] = [processOf(store), [] as unknown[]];
+        const values = Array.from({ length: 20 }, (_, value) => value);
+        await store.queue('q').addMany(values.map((value) => ({ value, ...(job as object) })));
+        void app.queue('q', options as object).work(({ value }) => runs.push(value) && wait(app, 2_000));
+        await store.clock.advance(1_000);
+        const writes = [app, store].map((one) => t.mock.method(Store.backendOf(one), 'txn').mock);
+        await store.clock.advance(40_000);
+        assert.deepEqual([runs, writes.flatMap(({ calls }) => calls).length], [values, 20]);
+      }
+    });
+
+    it("a new job comes before a running group's next one", async () => {
+      const store = testStore();
+      const [app, runs] = [processOf(store), [] as unknown[]];
+      await store.queue('q').addMany(many(3, { value: 'a', group: 'a' }));
+      void app.queue('q').work(({ value }) => runs.push(value) && wait(app, 1_000));
+      await store.clock.advance(500);
+      await store.queue('q').add('b', { group: 'b' });
+      await store.clock.advance(5_000);
+      assert.equal(runs.join(''), 'abaa');
+    });
+
+    it('only one process waits for a job that must run alone', async () => {
+      const store = testStore();
+      await store.queue('q').add('suspect');
+      await crashTwice(store);
+      const apps = [1, 2, 3].map(() => processOf(store));
+      await store.queue('long').addMany(many(3, { value: 0 }));
+      for (const app of apps) void app.queue('long').work(() => wait(app, 60_000));
+      await store.clock.advance(1_000);
+      const [senders, runs] = [new Set<Store>(), [] as unknown[]];
+      for (const app of apps)
+        void app.queue('q').work(({ value }) => runs.push(value) && senders.add(app) && wait(app, 100));
+      await store.clock.advance(10_000);
+      await store.queue('q').addMany(many(10, { value: 'mail' }));
+      await store.clock.advance(1_000);
+      assert.deepEqual([senders.size, runs.length], [2, 10]);
+      await store.clock.advance(50_000);
+      assert.deepEqual(
+        [runs.slice(10), (await store.kv.range({ prefix: 'q/.queue/clearing/' })).count],
+        [['suspect'], 0],
+      );
+    });
+
+    it('sound jobs and jobs that run alone share the time, also under a rate limit', async () => {
+      for (const options of [{}, { rateLimit: { count: 2, perMs: 1_000 } }]) {
+        const store = testStore();
+        await store.queue('q').addMany(many(5, { value: 's' }));
+        await crashTwice(store);
+        await store.queue('q').addMany(many(500, { value: '.' }));
+        const app = processOf(store);
+        let runs = '';
+        void app.queue<string>('q', options).work(
+          async ({ value }) => {
+            runs += value;
+            await wait(app, 1_000);
+            runs += value.toUpperCase();
+          },
+          { parallel: 4 },
+        );
+        await store.clock.advance(30_000);
+        assert.match(runs, /^(sS\.+){5}$/);
+      }
+    });
+
+    it("a removed job keeps its group's turn until its handler or its worker ends", async () => {
+      for (const isKilled of [false, true]) {
+        const store = testStore();
+        const [app, queue, runs] = [processOf(store), store.queue('q'), [] as string[]];
+        for (const id of 'ab') await queue.add(0, { id, group: 'g' });
+        void app.queue('q').work(({ id }) => runs.push(id) && wait(app, 5_000), { parallel: 2, ttlMs: 2_000 });
+        await store.clock.advance(100);
+        void processOf(store)
+          .queue('q')
+          .work(({ id }) => runs.push(id));
+        assert.equal(await queue.remove('a'), true);
+        await store.clock.advance(4_000);
+        assert.deepEqual([runs, await queue.get('a')], [['a'], undefined]);
+        if (isKilled) app.crash();
+        await store.clock.advance(isKilled ? 6_000 : 1_000);
+        assert.deepEqual(runs, ['a', 'b']);
+      }
+    });
+  });
+}
+
+test("a busy worker's spare goes to an idle worker at once, and to a busy one after a few jobs", async () => {
+  for (const others of [0, 100]) {
+    const store = testStore();
+    const [slow, quick, runs] = [clientOf(store), clientOf(store), [] as unknown[]];
+    await store.queue('q').addMany([{ value: 'long' }, { value: 'spare' }, ...many(others, { value: 'other' })]);
+    void slow.queue('q').work(() => wait(slow, 60_000));
+    await store.clock.advance(1_000);
+    void quick.queue('q').work(({ value }) => runs.push(value) && wait(quick, 100));
+    await store.clock.advance(others === 0 ? 10 : 1_200);
+    assert.ok(runs.includes('spare'), runs.join());
+  }
+});
+
+test('an urgent job starts in the first slot that becomes free, whichever holds it as a spare', async () => {
+  for (const durationsMs of [
+    [1_000, 60_000],
+    [60_000, 1_000],
+  ]) {
+    const store = testStore();
+    const runs: unknown[] = [];
+    await store.queue('q').addMany(many(10, { value: 'plain' }));
+    for (const ms of durationsMs)
+      void clientOf(store)
+        .queue('q')
+        .work(({ value }) => runs.push(value) && wait(store, ms));
+    await store.clock.advance(500);
+    await store.queue('q').add('urgent', { priority: 1 });
+    await store.clock.advance(600);
+    assert.deepEqual(runs, ['plain', 'plain', 'urgent']);
+  }
+});
+
+test('groups that have filled without a worker start oldest first', async () => {
+  const store = testStore();
+  const [groups, runs] = [Array.from({ length: 300 }, (_, at) => String(999 - at)), [] as unknown[]];
+  for (const group of groups) await store.queue('q').add(0, { group });
+  void store.queue('q').work(({ group }) => runs.push(group));
+  await store.clock.advance(1_000);
+  assert.deepEqual(runs, groups);
+});
