@@ -29,7 +29,7 @@ test('a lock without a fence is found', async () => {
   assert.fail('no seed shows it');
 });
 
-test('[J1] [J2] [J3] [J4] [J5] [J6] [J7] a run of the queue keeps its rules, and repeats event for event', async () => {
+test('[J1] [J2] [J3] [J4] [J5] [J6] [J7] [J8] [J9] a run of the queue keeps its rules, and repeats event for event', async () => {
   const [one, other] = [await runRecipe('queue', { seed: 3 }), await runRecipe('queue', { seed: 3 })];
   assert.equal(one.failure?.stack, undefined, 'quorate simulate --recipe queue --seed 3');
   assert.deepEqual([other.hash, other.events], [one.hash, one.events]);

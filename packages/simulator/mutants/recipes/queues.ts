@@ -1,4 +1,4 @@
-/** Mutants of the queue: at least one for each rule in src/recipes/queue/ledger.ts. */
+/** Mutants of the queue: at least one for each rule in src/recipes/queue/ledger.ts and fairness.ts. */
 import { type Edit, inApi, type Mutant } from '../mutant.js';
 
 const safety = { bug: 'own', kind: 'safety', recipe: 'queue' } as const;
@@ -80,5 +80,23 @@ export const queues: readonly Mutant[] = [
     name: 'deploy-is-a-crash',
     planted: 'queue: a handler that outlasts close() counts as crashed',
     edits: [inQueue('attempt', "this.#isExcused('outlasts close()')", 'false')],
+  },
+  {
+    ...liveness,
+    name: 'job-keeps-its-rank',
+    planted: 'queue: a job that comes back keeps the rank of its creation',
+    edits: [
+      inQueue(
+        'dispatch/backlog-job',
+        'Math.max(this.rankRevision, this.modRevision, this.rejoinedRevision)',
+        'this.rankRevision',
+      ),
+    ],
+  },
+  {
+    ...liveness,
+    name: 'spare-stays-with-busy-worker',
+    planted: 'queue: an idle worker does not get the spare of a busy one',
+    edits: [inQueue('dispatch/dealer', 'spare.worker !== worker', 'false')],
   },
 ];

@@ -37,6 +37,8 @@ export interface ProgramEnvironment {
   readonly areClocksRight: boolean;
   /** Starts a process that runs no program, and that the simulator neither pauses nor kills. */
   spawn(): TestStore;
+  /** Kills a program's process, and starts another. */
+  kill(store: Store): void;
   /** Reports every revision that the cluster commits. Call it before the run begins. */
   follow(listener: CommitListener): void;
 }
@@ -110,6 +112,7 @@ export class Processes implements Guests {
       },
       areClocksRight: world.scenario.clockSkew <= RIGHT_CLOCK,
       spawn: () => this.#spawn(),
+      kill: (store) => this.#kill(store as TestStore),
       follow: (listener) => followCommits(world, listener),
     };
     this.#crew = makeCrew(this.#setting);
@@ -187,6 +190,13 @@ export class Processes implements Guests {
     await store.close();
   }
 
+  #kill(store: TestStore): void {
+    if (!this.#running.has(store)) return;
+    this.#world.log.note('fault', store.processName, 'is killed');
+    this.#crew.onFault?.(store, Number.POSITIVE_INFINITY);
+    this.#replace(store);
+  }
+
   #replace(store: TestStore): void {
     store.crash();
     this.#running.delete(store);
@@ -198,11 +208,8 @@ export class Processes implements Guests {
     schedule.after(this.#random.between(0, 2 * this.#pace.faultMs), () => {
       if (this.#setting.isOver || this.#running.size === 0) return;
       const store = this.#random.pick([...this.#running]);
-      if (this.#random.chance(KILL_CHANCE)) {
-        log.note('fault', store.processName, 'is killed');
-        this.#crew.onFault?.(store, Number.POSITIVE_INFINITY);
-        this.#replace(store);
-      } else {
+      if (this.#random.chance(KILL_CHANCE)) this.#kill(store);
+      else {
         log.note('fault', store.processName, 'pauses');
         store.pause();
         const pauseMs = this.#random.between(0, this.#pace.pauseMsMax);

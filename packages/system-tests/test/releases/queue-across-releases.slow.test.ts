@@ -68,3 +68,41 @@ for (const release of ['0.6.0', '0.7.0', '0.8.0'] as const)
       }
     }
   });
+
+for (const server of ['0.8.0', 'present'] as const)
+  test(`groups keep their order beside producers and workers of 0.8.0, at a server of ${server}`, async (t) => {
+    const programs = new Programs();
+    const cluster = await programs.cluster([server]);
+    const member = cluster.member('node1');
+    member.start();
+    await member.waitReady();
+    const stores = [await (await programs.connectOf('0.8.0'))(member.address), await connect(member.address)];
+    t.after(async () => {
+      await Promise.all(stores.map((store) => store.close()));
+      await cluster.stop();
+      programs.remove();
+    });
+    const values = Array.from({ length: 30 }, (_, value) => value);
+    const events: Record<string, number[]> = { a: [], b: [], c: [] };
+    for (const value of values)
+      await stores[value % 2]?.queue('q').addMany(Object.keys(events).map((group) => ({ value, group })));
+    const workers = new Set<unknown>();
+    for (const store of stores) {
+      void store.queue<number>('q').work(
+        async ({ value, group = '' }) => {
+          events[group]?.push(value);
+          workers.add(store);
+          await waitUntil(() => workers.size === 2, 'both releases work');
+          await store.kv.put('work', '');
+          events[group]?.push(value);
+        },
+        { parallel: 2 },
+      );
+    }
+    await waitUntil(() => Object.values(events).flat().length >= 180, 'all jobs are done');
+    for (const seen of Object.values(events))
+      assert.deepEqual(
+        seen,
+        values.flatMap((value) => [value, value]),
+      );
+  });

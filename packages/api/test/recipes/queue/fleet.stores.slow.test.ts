@@ -23,6 +23,22 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
     const { waiting, done } = await queue.counts();
     assert.deepEqual([runs, waiting, done], [values.slice(0, 20), 5, 20]);
   });
+
+  test(`one write ends a job and passes its group's turn on, at ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    const { store } = opened;
+    const queue = store.queue('app/q');
+    await queue.addMany(Array.from({ length: 10 }, (_, value) => ({ value, id: String(value), group: 'g' })));
+    let passed = 0;
+    void queue.work(async ({ revision }) => {
+      // The writes take time, in which the offer of the successor arrives.
+      for (let write = 0; write < 3; write++) await store.kv.put('app/work', '');
+      if ((await store.kv.get('app/q/.queue/groups/g/'))?.modRevision === revision) passed += 1;
+    });
+    await queue.finished('9', { deadlineMs: 60_000 });
+    assert.ok(passed > 0);
+  });
 }
 
 test("a member dispatches for a user only while that user may read and write all of the queue's keys", async (t) => {

@@ -1,4 +1,7 @@
-/** The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. ledger.ts has the rules. */
+/**
+ * The workload for queues: two producers, and a fleet of workers that are deployed, killed and frozen. Some runs instead have two workers,
+ * for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
+ */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
 import { persist } from '@quorate/api/recipes/retry';
@@ -6,10 +9,14 @@ import { require } from '../../checks/violation.js';
 import type { Crew, ProgramEnvironment } from '../crew.js';
 import { Holders } from '../judges.js';
 import { SimulatedDispatchers } from './dispatchers.js';
+import { Fairness } from './fairness.js';
 import { EFFECTS, KEYS, Ledger } from './ledger.js';
+import { CRASHING, NOISY, QUIET, type Task, UNEVEN } from './tenants.js';
 import { Troubles } from './troubles.js';
 
 const WORKERS = 16;
+const TENANTS_CHANCE = 0.25;
+const TENANTS_WORKERS = 2;
 const PRODUCERS = 2;
 const JOBS_MAX = 30;
 const TTL_MS = 3_000;
@@ -17,33 +24,30 @@ const TTL_MS = 3_000;
 const DEPLOY_MS = 700;
 /** Milliseconds without faults in which some job must end. A dispatcher's periodic scan of the groups comes later, and so hides nothing. */
 const STUCK_MS = 30_000;
-
-/** A job's value, which says how its handler behaves. */
-interface Task {
-  readonly workMs: number;
-  readonly onAbort: 'throws the abort' | 'throws its own error' | 'goes on';
-  readonly failureChance: number;
-  readonly hasEffect: boolean;
-}
+/** Milliseconds after the last fault until frozen workers have woken up, and the leases of dead ones have ended. */
+const SETTLING_MS = 8_000;
 
 export function queue(setting: ProgramEnvironment): Crew {
   return new Fleet(setting);
 }
 
 class Fleet implements Crew {
-  readonly processes = WORKERS;
+  readonly processes: number;
   readonly judge: Ledger['judge'] = (state) => this.#ledger.judge(state);
   readonly #setting: ProgramEnvironment;
   readonly #options: QueueOptions<Task>;
   readonly #groups: readonly (string | undefined)[];
   readonly #ledger: Ledger;
+  readonly #fairness: Fairness;
   readonly #dispatchers: SimulatedDispatchers;
   readonly #troubles = new Map<string, Troubles>();
   readonly #holders = new Map<string, Holders>();
   /** The functions that stop the running workers, by their processes' names. */
   readonly #stops = new Map<string, () => void>();
   #jobs = 0;
-  #producers = PRODUCERS;
+  #producers: number;
+  /** Whether tenants are at work, so that jobs take their time and keep their vices after the faults. */
+  #hasTenants: boolean;
   #isDone = false;
 
   constructor(setting: ProgramEnvironment) {
@@ -57,8 +61,16 @@ class Fleet implements Crew {
     this.#groups = [undefined, undefined, ...pick([[], ['a'], ['a', 'a/b']])];
     this.#ledger = new Ledger({ ...rules, nowMs, mayHaveCrashed });
     this.#dispatchers = new SimulatedDispatchers(setting);
-    setting.follow((events, keyTimeMs) => this.#ledger.see(events, keyTimeMs));
-    for (let i = 0; i < PRODUCERS; i += 1) this.#produce(setting.spawn()).catch(fail);
+    this.#fairness = new Fairness(this.#ledger, { ...limit, nowMs });
+    setting.follow((events, keyTimeMs) => {
+      this.#ledger.see(events, keyTimeMs);
+      this.#fairness.see(events);
+    });
+    this.#hasTenants = setting.random() < TENANTS_CHANCE;
+    this.processes = this.#hasTenants ? TENANTS_WORKERS : WORKERS;
+    this.#producers = this.#hasTenants ? 1 : PRODUCERS;
+    if (this.#hasTenants) this.#produceForTenants(setting.spawn()).catch(fail);
+    else for (let i = 0; i < PRODUCERS; i += 1) this.#produce(setting.spawn()).catch(fail);
     this.#operate(setting.spawn()).catch(fail);
   }
 
@@ -73,7 +85,11 @@ class Fleet implements Crew {
     const troubles = new Troubles(this.#setting, store);
     this.#troubles.set(store.processName, troubles);
     this.#dispatchers.serve(store);
-    const options = { parallel: pick([1, 1, 2, 4]), ttlMs: TTL_MS, graceMs: pick([0, 0, 500, 60_000]) };
+    const options = {
+      parallel: pick([1, 1, 2, this.#hasTenants ? 1 : 4]),
+      ttlMs: TTL_MS,
+      graceMs: pick([0, 0, 500, 60_000]),
+    };
     const handler: JobHandler<Task> = (job, context) => this.#handle(store, job, context);
     store.queue(KEYS.name, this.#options).work(handler, options).catch(fail);
     await new Promise<void>((resolve) => void this.#stops.set(store.processName, resolve));
@@ -92,9 +108,11 @@ class Fleet implements Crew {
       await setting.sleep(store, setting.random() * 2 * DEPLOY_MS);
     }
     const calmMs = setting.nowMs();
+    if (!this.#hasTenants) this.#fairness.calmMs = calmMs + SETTLING_MS;
     while (this.#producers > 0 || ledger.queued.length > 0) {
       require(setting.nowMs() - Math.max(calmMs, ledger.progressMs) < STUCK_MS, 'job stuck', () =>
         `${this.#producers} producers and the jobs [${ledger.queued.map(({ id }) => id).join()}] have waited for ${STUCK_MS} ms`);
+      this.#fairness.checkSlots();
       await setting.sleep(store, 200);
     }
     this.#isDone = true;
@@ -125,6 +143,27 @@ class Fleet implements Crew {
     this.#producers -= 1;
   }
 
+  async #produceForTenants(store: Store): Promise<void> {
+    const [setting, ledger] = [this.#setting, this.#ledger];
+    const add = (jobs: readonly NewJob<Task>[]): Promise<unknown> =>
+      persist(store, store.closed, () => store.queue(KEYS.name).addMany(jobs));
+    const ended = async (jobs: readonly NewJob<Task>[]): Promise<void> => {
+      while (!setting.isOver || jobs.some(({ id = '' }) => ledger.accountOf(id).state === 'queued'))
+        await setting.sleep(store, 200);
+    };
+    await add([...CRASHING, ...NOISY]);
+    await ended(CRASHING);
+    this.#fairness.calmMs = setting.nowMs() + SETTLING_MS;
+    await setting.sleep(store, SETTLING_MS);
+    await add(QUIET);
+    await ended(QUIET);
+    this.#hasTenants = false;
+    await ended(NOISY);
+    this.#hasTenants = true;
+    await add(UNEVEN);
+    this.#producers -= 1;
+  }
+
   #drawJob(): NewJob<Task> {
     const { pick, random } = this.#setting;
     const group = pick(this.#groups);
@@ -150,13 +189,18 @@ class Fleet implements Crew {
     const { spent, returned } = this.#ledger.accountOf(id);
     const holders = this.#holders.get(id) ?? new Holders('one claim', 1);
     this.#holders.set(id, holders);
-    const workMs = setting.isOver ? 0 : task.workMs;
+    if (task.vice === 'crashes its worker') {
+      setting.kill(store);
+      return await new Promise(() => {});
+    }
+    const workMs = setting.isOver && !this.#hasTenants ? 0 : task.workMs;
     const work = (): Promise<void> =>
       task.onAbort === 'goes on' ? setting.sleep(store, workMs) : pause(store.clock, workMs, signal);
     await (setting.areClocksRight ? holders.during({ signal }, work).catch(setting.fail) : work());
     if (task.onAbort === 'throws the abort') signal.throwIfAborted();
     if (task.onAbort === 'throws its own error' && signal.aborted) throw new Error('interrupted');
-    if (setting.random() < 0.05) throw new JobError('not yet', { postponeMs: setting.pick([0, 300]) });
+    if ((task.vice === 'postpones' && this.#hasTenants) || setting.random() < 0.05)
+      throw new JobError('not yet', { postponeMs: setting.pick([0, 300]) });
     if (setting.random() < task.failureChance) {
       spent.add(revision);
       throw new Error('by chance');

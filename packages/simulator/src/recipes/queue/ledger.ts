@@ -28,6 +28,7 @@ export interface LedgerOptions {
 export interface Account {
   readonly id: string;
   readonly group: string | undefined;
+  readonly priority: number;
   state: 'queued' | 'done' | 'failed';
   /** The latest claim, which may have ended. */
   claim?: { readonly revision: number; readonly process: string; readonly atMs: number };
@@ -94,7 +95,8 @@ export class Ledger {
 
   #added(id: string, { value }: KeyValue): void {
     require(!this.#accounts.has(id), 'one completion', () => `job ${id} is queued again after its end`);
-    this.#accounts.set(id, { id, group: jobIn(value)?.group, state: 'queued', spent: new Set(), returned: new Map() });
+    const { group, priority = 0 } = jobIn(value) as StoredJob;
+    this.#accounts.set(id, { id, group, priority, state: 'queued', spent: new Set(), returned: new Map() });
     this.progressMs = this.#options.nowMs();
   }
 

@@ -8,14 +8,14 @@ const MiB = 1024 * 1024;
 
 export const FLEET_PACE: FaultPace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
 
-/** Returns a cluster that changes its leader often and is otherwise cheap to simulate, so that a run's CPU time goes to the workers. */
+/** Returns a cluster that changes its leader often, beside the drawn faults. It is cheap to simulate, so that the workers get the CPU. */
 export function forFleet(random: Stream, drawn: Scenario): Scenario {
   return {
     ...drawn,
     members: 3,
     stormMs: random.between(4_000, 7_000),
     plan: 'none',
-    faults: { transfer: 3, crash: 2, stop: 1, pause: 1, partition: 1 },
+    faults: { ...drawn.faults, transfer: 3, crash: 2, stop: 1, pause: 1, partition: 1 },
     faultIntervalMs: random.between(1_000, 3_000),
     faultDurationMs: random.magnitude(250, 3),
     tickMs: 100,

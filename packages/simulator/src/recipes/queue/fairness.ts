@@ -1,0 +1,113 @@
+/**
+ * Judges a queue's fairness (docs/guide/queues.md) by the revisions that the cluster commits, once the faults have ended. The rules:
+ *
+ *   turn       a ready job waits for one turn of each other group, the ungrouped jobs that were ready before it, and the slack [J8]
+ *   free slot  no slot stays free for long while a job may run [J9]
+ */
+import type { KeyValue, StoreEvent } from '@quorate/store';
+import { require } from '../../checks/violation.js';
+import { type Account, KEYS, type Ledger, type LedgerOptions } from './ledger.js';
+
+/** Number of jobs for each slot that may overtake a ready job, because they were on offer. */
+const SLACK_PER_SLOT = 6;
+/** Milliseconds for a job's turn, offer and claim, of which a few responses may be lost. */
+const UNDER_WAY_MS = 1_000;
+const FREE_MS_MAX = 5_000;
+
+interface Wait {
+  readonly revision: number;
+  readonly sinceMs: number;
+  /** The groups that have had a turn during the wait. */
+  readonly served: Set<string>;
+  /** The ids of the jobs that have started out of turn. */
+  readonly overtakers: string[];
+}
+
+export class Fairness {
+  /** Virtual time from which the rules hold. */
+  calmMs: number = Number.POSITIVE_INFINITY;
+  readonly #ledger: Ledger;
+  readonly #options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>;
+  readonly #keys = new Map<string, KeyValue>();
+  #waits = new Map<Account, Wait>();
+  #freeSinceMs: number | undefined;
+
+  constructor(ledger: Ledger, options: Pick<LedgerOptions, 'nowMs' | 'rateLimit'>) {
+    this.#ledger = ledger;
+    this.#options = options;
+  }
+
+  /** Call this after the ledger has seen the events. */
+  see(events: readonly StoreEvent[]): void {
+    const claims = KEYS.of('claims', '');
+    if (!events.some(({ keyValue }) => keyValue.key.startsWith(KEYS.prefix))) return;
+    for (const { type, keyValue } of events) {
+      const { key } = keyValue;
+      if (type === 'put') this.#keys.set(key, keyValue);
+      else this.#keys.delete(key);
+      if (type === 'put' && key.startsWith(claims)) this.#started(this.#ledger.accountOf(key.slice(claims.length)));
+    }
+    const since = { revision: events[0]?.keyValue.modRevision ?? 0, sinceMs: this.#options.nowMs() };
+    const waitOf = (job: Account): Wait => this.#waits.get(job) ?? { ...since, served: new Set(), overtakers: [] };
+    this.#waits = new Map(this.#ready().map((job) => [job, waitOf(job)]));
+    this.checkSlots();
+  }
+
+  /** Call this regularly, because a queue that is stuck commits nothing. */
+  checkSlots(): void {
+    const { rateLimit, nowMs } = this.#options;
+    const ready = [...this.#waits.keys()];
+    const isWasted =
+      nowMs() >= this.calmMs &&
+      ready.length > 0 &&
+      // A process keeps its slots free for a job that runs alone.
+      !this.#ledger.queued.some((job) => this.#hasCrashed(job)) &&
+      this.#below(KEYS.permits).length < (rateLimit?.count ?? Number.POSITIVE_INFINITY) &&
+      this.#below(KEYS.of('claims', '')).length < this.#slots;
+    this.#freeSinceMs = isWasted ? (this.#freeSinceMs ?? nowMs()) : undefined;
+    require(nowMs() - (this.#freeSinceMs ?? nowMs()) < FREE_MS_MAX, 'free slot', () =>
+      `a slot has been free for ${FREE_MS_MAX} ms, while the jobs [${ready.map(({ id }) => id).join()}] are ready`);
+  }
+
+  #started(starter: Account): void {
+    const { id, group, priority } = starter;
+    const readyRevision = this.#waits.get(starter)?.revision ?? Number.POSITIVE_INFINITY;
+    // Slots are free between two jobs, so a queue that still starts short jobs may never show all of them busy.
+    this.#freeSinceMs = undefined;
+    for (const [job, { revision, sinceMs, served, overtakers }] of this.#waits) {
+      if (job === starter || job.priority !== priority || this.#hasCrashed(job)) continue;
+      if (this.#options.nowMs() < Math.max(sinceMs + UNDER_WAY_MS, this.calmMs)) continue;
+      if (group === undefined ? readyRevision > revision : served.has(group)) overtakers.push(id);
+      if (group !== undefined) served.add(group);
+      require(overtakers.length <= SLACK_PER_SLOT * this.#slots, 'turn', () =>
+        `job ${job.id} is overtaken by [${overtakers.join()}], with ${this.#slots} slots`);
+    }
+  }
+
+  #ready(): readonly Account[] {
+    const { queued } = this.#ledger;
+    return queued.filter(
+      (job) =>
+        !this.#keys.has(KEYS.of('claims', job.id)) &&
+        !this.#keys.has(KEYS.of('delays', job.id)) &&
+        (job.group === undefined || queued.find(({ group }) => group === job.group) === job),
+    );
+  }
+
+  /** Each claim puts one of the marks, and a recorded result deletes both. */
+  #hasCrashed({ id }: Account): boolean {
+    const versionOf = (key: string): number => this.#keys.get(key)?.version ?? 0;
+    return versionOf(KEYS.mark('alone', id)) + versionOf(KEYS.mark('shared', id)) > versionOf(KEYS.of('claims', id));
+  }
+
+  get #slots(): number {
+    const workers = this.#below(KEYS.workers).map(
+      ({ value }) => JSON.parse(new TextDecoder().decode(value)) as { parallel: number },
+    );
+    return workers.reduce((sum, { parallel }) => sum + parallel, 0);
+  }
+
+  #below(prefix: string): readonly KeyValue[] {
+    return [...this.#keys.values()].filter(({ key }) => key.startsWith(prefix));
+  }
+}

@@ -1,0 +1,35 @@
+/** The jobs of tenants who misbehave, and of the quiet ones whom they must not hold up. */
+import type { NewJob } from '@quorate/api';
+
+/** A job's value, which says how its handler behaves. */
+export interface Task {
+  readonly workMs: number;
+  readonly onAbort: 'throws the abort' | 'throws its own error' | 'goes on';
+  readonly failureChance: number;
+  readonly hasEffect: boolean;
+  readonly vice?: 'postpones' | 'crashes its worker';
+}
+
+const PLAIN: Task = { workMs: 600, onAbort: 'throws the abort', failureChance: 0, hasEffect: false };
+
+function jobsOf(tenant: string, length: number, task: Partial<Task>, group?: string): NewJob<Task>[] {
+  return Array.from({ length }, (_, at) => ({
+    id: `${tenant}-${at}`,
+    value: { ...PLAIN, ...task },
+    ...(group && { group }),
+  }));
+}
+
+export const CRASHING: readonly NewJob<Task>[] = jobsOf('crashes', 1, { vice: 'crashes its worker' }, 'crashes');
+/** The postponed jobs alone could fill every slot. */
+export const NOISY: readonly NewJob<Task>[] = [
+  ...jobsOf('postpones', 5, { vice: 'postpones' }),
+  ...jobsOf('fails', 3, { failureChance: 1 }, 'fails'),
+  ...jobsOf('backlog', 30, {}, 'backlog'),
+];
+export const QUIET: readonly NewJob<Task>[] = [...jobsOf('quiet', 2, {}, 'quiet'), ...jobsOf('ungrouped', 1, {})];
+/** The worker of the long job gets one of the short ones as its spare, and the other worker runs out of jobs. */
+export const UNEVEN: readonly NewJob<Task>[] = [
+  ...jobsOf('long', 1, { workMs: 8_000 }),
+  ...jobsOf('short', 4, { workMs: 300 }),
+];
