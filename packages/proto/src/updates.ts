@@ -96,6 +96,18 @@ export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
 /** Most milliseconds by which the clocks and delays of a countdown's callers may differ. */
 const SKEW_MS_MAX = 5_000;
 
+/** Most milliseconds between the checks of one call that has two limits. */
+const TOGETHER_MS_MAX = 1_000;
+
+/**
+ * Whether a check looks like the second of two fixed limits: its period differs from the earlier check's by a fifth or more, although
+ * hardly any time has passed. A countdown can look so only at its last four steps.
+ */
+function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
+  const gapMs = Math.abs(earlierMs - periodMs);
+  return gapMs * 5 >= Math.max(earlierMs, periodMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
+}
+
 function commonDivisor(one: number, other: number): number {
   return other === 0 ? one : commonDivisor(other, one % other);
 }
@@ -105,6 +117,7 @@ function commonDivisor(one: number, other: number): number {
  * count had `earlierMs`, of which `leftMs` is left. The countdown's step is unknown, but divides both periods.
  */
 export function continuesCountdown(periodMs: number, earlierMs: number, leftMs: number): boolean {
+  if (isSecondLimit(periodMs, earlierMs, earlierMs - leftMs)) return false;
   const skewMs = Math.min(SKEW_MS_MAX, periodMs / 2, earlierMs / 2);
   return (
     periodMs <= earlierMs + skewMs && leftMs > 0 && leftMs <= periodMs + commonDivisor(earlierMs, periodMs) + skewMs

@@ -256,6 +256,21 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
+  test(`${way}: two fixed limits with one count each allow that count, in either order`, async (t) => {
+    const { allows } = limited(t);
+    for (const seconds of [
+      [120, 60],
+      [60, 30],
+      [60, 45],
+      [10, 15],
+    ]) {
+      const allowed: boolean[] = [];
+      for (let call = 0; call < 3; call++)
+        for (const period of seconds) allowed.push(await allows(seconds.join(), 2, period * 1_000));
+      assert.deepEqual(allowed, [true, true, true, true, false, false], seconds.join());
+    }
+  });
+
   test(`${way}: a fixed limit is not taken for the countdown of a longer one`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));

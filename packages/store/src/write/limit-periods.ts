@@ -70,7 +70,8 @@ function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
   const prefix = key.slice(0, key.length - suffix.length);
   if (!key.endsWith(suffix) || !mayKeepIndex(prefix)) return put;
   const chosen = periodKey(state, prefix, suffix, update);
-  // The count leaves a slot's lease id 52 random bits. Among a million slots, one check in five billion would fail for a taken id.
+  // A slot's lease id records the count, so only 52 of its bits are random. Among a million slots, one check in five billion draws an id
+  // that is in use. That check would fail, so it gets another id.
   const isTaken = update.slots !== undefined && state.store.keyspace.leases.get(put.lease) !== undefined;
   if (isTaken) return { ...put, key: chosen, lease: slotLease(put.lease, update.slots) };
   return chosen === key ? put : { ...put, key: chosen };
@@ -116,7 +117,8 @@ function findsLiveKey(cursor: Cursor): boolean {
 /** Whether the check continues a countdown whose calls are at `key`. */
 function isCountdownAt(state: LimitState, key: Key, { ttlMs, slots, tokens }: PutUpdate): boolean {
   const calls = slots === undefined ? bucketCalls(state, key, tokens) : windowCalls(state, key, slots);
-  const pending = state.pending?.(key);
+  // A pending check may yet be refused, so it counts only in place of allowed calls.
+  const pending = calls.some(({ endMs }) => endMs > state.nowMs()) ? undefined : state.pending?.(key);
   if (pending !== undefined && pending.slots === slots && pending.tokens === tokens)
     calls.push({ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs });
   if (calls.length === 0) return false;
