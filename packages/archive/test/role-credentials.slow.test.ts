@@ -136,10 +136,15 @@ test('a key that may not be the intended one is named in one warning', async (t)
     [usual, {}, {}],
     [usual, { AWS_SHARED_CREDENTIALS_FILE: '~/.aws/credentials' }, {}],
     [usual, { AWS_PROFILE: 'missing' }, { credentialsFile: '~/.aws/credentials' }],
-    [usual, personal, { variables: key }, /key used: .* AWS_PROFILE is ignored/],
+    [
+      section('personal', 'used'),
+      personal,
+      { variables: { ...key, AWS_ACCESS_KEY_ID: 'other' } },
+      /\[personal\] outranks the env file's/,
+    ],
     [usual, { ...personal, ...key }, {}, /key used: .* outranks AWS_PROFILE/],
     [section('production', 'used'), {}, {}, /key used: the profile \[production\] .* is the only one/],
-    [section('default', 'older') + usual, {}, {}, /key used: .* several sections/],
+    [usual + section('default', 'later'), {}, {}, /key used: .* several sections/],
     [`${section('default', 'used')}role_arn = arn:role`, {}, {}, /key used: .* role_arn/],
     [section('ops', 'used'), { AWS_PROFILE: 'ops' }, {}, /key used: .* role_arn/],
   ];

@@ -53,9 +53,15 @@ function sectionsIn(text: string): readonly Section[] {
   }));
 }
 
-/** Takes the lines outside any section, and those of the profile. A later line replaces an earlier one, as in Amazon's SDK. */
+/**
+ * Takes the lines outside any section, and those of the profile's first section. Amazon's SDK prefers a later section, but running backups
+ * sign with the first, and the later key may have no access to their bucket.
+ */
 function fieldsOf(sections: readonly Section[], profile: string): ReadonlyMap<string, unknown> {
-  const lines = sections.filter(({ name = profile }) => name === profile).flatMap(({ pairs }) => pairs);
+  const first = sections.find(({ name }) => name === profile);
+  const lines = sections
+    .filter((section) => section.name === undefined || section === first)
+    .flatMap(({ pairs }) => pairs);
   return new Map(lines.map(([name, value]) => [name.toLowerCase().replaceAll(/^aws|_/g, ''), value]));
 }
 
@@ -111,8 +117,8 @@ function fromFile(given: string, env: Environment, doubt: IdentityDoubt | undefi
       doubt?.(`the profile [${profile}] of ${file} ${problem}`, credentials.accessKeyId);
     if (isReplaced) say("is the only one, but Amazon's tools would not choose it; set AWS_PROFILE");
     if (sections.filter(({ name }) => name === profile).length > 1)
-      say('has several sections, and the later lines count; keep one');
-    if (fieldsOf([...(isOwn ? [] : await readConfig(env)), ...sections], profile).get('rolearn'))
+      say("has several sections: Quorate reads the first, but Amazon's SDK the last; keep one");
+    if ([sections, isOwn ? [] : await readConfig(env)].some((content) => fieldsOf(content, profile).get('rolearn')))
       say('has a role_arn, which Quorate does not assume; use a profile without one, or the variables of a role');
     return credentials;
   };
@@ -127,16 +133,12 @@ function namesSource(env: Environment): boolean {
 }
 
 /** Fills the environment's gaps from an env file. If the environment names credentials, the file's are left out: a key would outrank a role. */
-export function withFileVariables(given: Environment, variables: Environment = {}, doubt?: IdentityDoubt): Environment {
-  const hasSource = namesSource(given);
-  // An operator's shell often has a profile for other programs.
-  const dropsProfile = Boolean(given['AWS_PROFILE']) && !hasSource && namesSource(variables);
-  if (dropsProfile)
-    doubt?.(
-      "the env file names credentials, so the environment's AWS_PROFILE is ignored",
-      variables['AWS_ACCESS_KEY_ID'],
-    );
-  const env: Environment = dropsProfile ? { ...given, AWS_PROFILE: undefined } : given;
+export function withFileVariables(env: Environment, variables: Environment = {}, doubt?: IdentityDoubt): Environment {
+  const profile = env['AWS_PROFILE'];
+  // The profile may be meant for other programs, but it may as well be the only identity that can reach the bucket.
+  if (profile && !namesSource(env) && namesSource(variables))
+    doubt?.(`the profile [${profile}] outranks the env file's AWS_ credentials; to use those, unset AWS_PROFILE`);
+  const hasSource = Boolean(profile) || namesSource(env);
   const isOutranked = (name: string): boolean =>
     Boolean(env[name]) || (hasSource && (KEY_VARIABLE.test(name) || SOURCE_VARIABLE.test(name)));
   return { ...env, ...Object.fromEntries(Object.entries(variables).filter(([name]) => !isOutranked(name))) };
