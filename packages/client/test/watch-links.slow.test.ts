@@ -178,3 +178,23 @@ test('a cache notices other values at the same revisions after an outage, and cu
   await routes.current();
   assert.equal(String(routes.get('a')), 'new');
 });
+
+test('a followed value notices another value at the same revision after an outage', async (t) => {
+  let value = 'old';
+  let watches = 0;
+  const server = await answeringServer(async (method) => {
+    if (method === 'Watch') watches += 1;
+    const kvs = [{ key: Buffer.from('route'), value: Buffer.from(value), modRevision: 2 }];
+    return { header: { clusterId: 1n, memberId: 1n, revision: 2 }, created: true, kvs, count: 1 };
+  });
+  const link = await Link.to(server.endpoint);
+  const store = new ClientStore(new Client({ endpoints: [link.endpoint] }));
+  t.after(() => Promise.all([store.close(), link.close(), server.stop()]));
+  const values = store.value('route').text().follow();
+  assert.equal((await values.next()).value, 'old');
+  const next = values.next();
+  await waitUntil(() => watches === 1, 'the value is watched');
+  value = 'new';
+  link.cut();
+  assert.equal((await next).value, 'new');
+});

@@ -14,7 +14,7 @@ import { linked } from '../common/signals.js';
 import type { KeyValue } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
 import { deadlineOf } from './deadline.js';
-import { follow } from './follow.js';
+import { follow, isSameWrite } from './follow.js';
 import { isRetryable, persist } from './retry.js';
 import { acquire, HOLD, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
@@ -141,7 +141,7 @@ async function* leaders(
     for await (const { state } of follow(store, { prefix }, { signal: ends.signal, left })) {
       deadline.clear();
       const [first] = queueOf(name, state.values());
-      if (!isFirst && first?.modRevision === last?.modRevision) continue;
+      if (!isFirst && isSameWrite(first, last)) continue;
       isFirst = false;
       last = first;
       yield first && { name: textOf(first.value), key: textOf(first.key), revision: first.createRevision };

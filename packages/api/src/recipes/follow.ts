@@ -101,11 +101,14 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
 function isSame(state: FollowedKeys, read: RangeResult | undefined): boolean {
   return (
     read?.keyValues.length === state.size &&
-    read.keyValues.every(({ key, value, modRevision }) => {
-      const known = state.get(idOf(key));
-      return known?.modRevision === modRevision && known.value.equals(value);
-    })
+    read.keyValues.every((found) => isSameWrite(found, state.get(idOf(found.key))))
   );
+}
+
+/** Compares two readings of a key. The revision is not enough, because a store that was restored or refilled uses revisions again. */
+export function isSameWrite(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
+  if (one === undefined || other === undefined) return one === other;
+  return one.modRevision === other.modRevision && one.value.equals(other.value);
 }
 
 /** Applies events to the state, one revision at a time. */

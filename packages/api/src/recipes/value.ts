@@ -23,7 +23,7 @@ import {
 } from '../store/kv-options.js';
 import { hasLifetime, op } from '../store/operations.js';
 import { asBytes, asJson, asText, type Codec, checkedBy, type Schema } from './codecs.js';
-import { follow } from './follow.js';
+import { follow, isSameWrite } from './follow.js';
 import { tell, warn } from './retry.js';
 
 export interface Initial<Output> {
@@ -173,13 +173,13 @@ export class Value<Input, Output = Input, Absent = undefined> {
       deadlineMs,
       onError = (error: unknown) => warn(`following ${textOf(this.#key)}`, error),
     } = checks.optionsOf('follow', options, FOLLOW);
-    let last = -1;
+    let last: KeyValue | undefined;
+    let isFirst = true;
     for await (const { state } of follow(this.#store, { key: this.#key }, { signal, deadlineMs, left })) {
       const [found] = state.values();
-      const revision = found?.modRevision ?? 0;
       // Skip a value that was already yielded. After a compaction the key is read again, even if it has not changed.
-      if (revision === last) continue;
-      last = revision;
+      if (!isFirst && isSameWrite(found, last)) continue;
+      [last, isFirst] = [found, false];
       let value: Output | undefined;
       try {
         value = await this.#read(found);
