@@ -9,6 +9,7 @@ import { Auth } from './auth.js';
 import type { Calls } from './calls/calls.js';
 import type { ClientStream } from './calls/stream.js';
 import { Cluster } from './cluster.js';
+import type { Password } from './common/password.js';
 import { GrpcWire } from './grpc-wire.js';
 import { Kv } from './kv.js';
 import { Leases } from './leases.js';
@@ -38,7 +39,7 @@ export class Client {
   readonly #wire: GrpcWire;
 
   /** Throws a ClientError if an option is invalid. */
-  constructor(options: ClientOptions) {
+  constructor(options: ClientOptions<Password>) {
     this.#wire = new GrpcWire(configOf(options));
     this.#calls = this.#wire.calls;
     wires.set(this, this.#wire);

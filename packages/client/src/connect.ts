@@ -2,6 +2,7 @@
 import { type CloseOptions, STORE_CLOSED, Store } from '@quorate/api';
 import type { ClientOptions } from './arguments/client-options.js';
 import { Client, wireOf } from './client.js';
+import type { Password } from './common/password.js';
 import { WireBackend } from './common/wire-backend.js';
 
 /** A Store that talks to a remote cluster through a Client. */
@@ -29,9 +30,9 @@ export class ClientStore extends Store {
  * Connects to a Quorate or etcd cluster. Takes endpoints, as in `connect('10.0.0.1:2379,10.0.0.2:2379')`, or Client options. Rejects if no
  * endpoint responds.
  */
-export async function connect(to: string | readonly string[] | ClientOptions): Promise<ClientStore> {
+export async function connect(to: string | readonly string[] | ClientOptions<Password>): Promise<ClientStore> {
   const endpoints = typeof to === 'string' ? to.split(',').map((one) => one.trim()) : to;
-  const client = new Client(Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions));
+  const client = new Client(Array.isArray(endpoints) ? { endpoints } : (to as ClientOptions<Password>));
   try {
     await wireOf(client).calls.learnFeatures();
   } catch (error) {

@@ -2,19 +2,20 @@
 import type { ConnectionOptions } from 'node:tls';
 import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
-import type { PasswordSource } from '../common/password.js';
+import type { Password, PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { checks, optionsOf } from './kinds.js';
 import { securityOf, TLS, type TlsOptions } from './tls-options.js';
 
 export type { TlsOptions } from './tls-options.js';
 
-export interface Credentials {
+export interface Credentials<Secret = string> {
   readonly user: string;
-  readonly password: string;
+  readonly password: Secret;
 }
 
-export interface ClientOptions {
+/** `Secret` is the type of the password: options with a function are, for example, `ClientOptions<() => string>`. */
+export interface ClientOptions<Secret = string> {
   /**
    * Up to 64 endpoints: `host:port`, `http://host:port`, `https://host:port`, or `unix:PATH` for a Unix socket or a Windows pipe. The
    * client tries them in this order.
@@ -26,7 +27,7 @@ export interface ClientOptions {
    * Credentials for a cluster with authentication enabled. The client calls a `password` function before each login, so that the password
    * can change while the program runs.
    */
-  readonly auth?: Credentials | { readonly user: string; readonly password: () => string | Promise<string> };
+  readonly auth?: Credentials<Secret>;
   /** Timeout for calls without `deadlineMs`, including retries. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
   /** Timeout for connecting to an endpoint. Default: 2,000 ms. */
@@ -69,7 +70,7 @@ export const DURATION_MAX_MS: number = 2 ** 31 - 1;
 
 const setting: Check<number> = checks.integer(1, DURATION_MAX_MS);
 
-const credentials: Check<NonNullable<ClientOptions['auth']>> = (_, value) => {
+const credentials: Check<PasswordSource> = (_, value) => {
   const { user, password } = (value ?? {}) as Partial<Credentials>;
   // Error messages omit the value, which may contain a password.
   if (typeof user !== 'string' || password === undefined || !['string', 'function'].includes(typeof password))
@@ -77,7 +78,7 @@ const credentials: Check<NonNullable<ClientOptions['auth']>> = (_, value) => {
   return { user, password };
 };
 
-const CLIENT: Table<ClientOptions> = {
+const CLIENT: Table<ClientOptions<Password>> = {
   endpoints: (_, value) => originsOf(value),
   tls: (name, value) => optionsOf(name, value, TLS),
   auth: credentials,

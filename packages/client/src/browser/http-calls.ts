@@ -17,15 +17,15 @@ import { needsNewToken, REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { isRead, needsVoter } from '../calls/reads.js';
 import { explainDenial } from '../common/denials.js';
 import { ClientError, clientError, isPassing, oversizeOf } from '../common/errors.js';
-import { passwordOf } from '../common/password.js';
+import { type Password, passwordOf } from '../common/password.js';
 
-export interface HttpOptions {
+export interface HttpOptions<Secret = string> {
   /**
    * Member URLs, such as `https://store.example.org`. An empty string means this page's origin. A failed call is retried at the next URL,
    * unless the retry could apply a write twice.
    */
   readonly endpoints: readonly string[];
-  readonly auth?: { readonly user: string; readonly password: string | (() => string | Promise<string>) };
+  readonly auth?: { readonly user: string; readonly password: Secret };
   /** Timeout for calls without `deadlineMs`. Default: 10,000 ms. */
   readonly callTimeoutMs?: number;
 }
@@ -56,7 +56,7 @@ const CALL_TIMEOUT_MS = 10_000;
 const RATE_LIMIT_MS = 1_000;
 
 export class HttpCalls {
-  readonly #options: HttpOptions;
+  readonly #options: HttpOptions<Password>;
   readonly #closing = new AbortController();
   #token: Promise<string | undefined> | undefined;
   #isLoggingIn = false;
@@ -64,7 +64,7 @@ export class HttpCalls {
   /** Index of the endpoint that the next call tries first. */
   #present = 0;
 
-  constructor(options: HttpOptions) {
+  constructor(options: HttpOptions<Password>) {
     this.#options = options;
   }
 

@@ -6,6 +6,7 @@
 import { type CloseOptions, LeaseKeeper, STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { SERVICES } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
+import type { Password } from '../common/password.js';
 import { leaseCallsOf, WireBackend } from '../common/wire-backend.js';
 import { HttpCalls, type HttpOptions } from './http-calls.js';
 import { watchOf } from './http-watch.js';
@@ -51,7 +52,7 @@ export class BrowserStore extends Store {
 }
 
 /** Connects to a cluster: `connect('https://store.example.org')`. Rejects if no endpoint responds. */
-export async function connect(to: string | readonly string[] | HttpOptions): Promise<BrowserStore> {
+export async function connect(to: string | readonly string[] | HttpOptions<Password>): Promise<BrowserStore> {
   const options = typeof to === 'string' ? { endpoints: to.split(',') } : Array.isArray(to) ? { endpoints: to } : to;
   const { endpoints } = options as HttpOptions;
   if (!Array.isArray(endpoints) || endpoints.length === 0) throw invalidRequest('connect needs an address');
@@ -59,7 +60,7 @@ export async function connect(to: string | readonly string[] | HttpOptions): Pro
     const address = one.trim().replace(/\/$/, '');
     return address === '' || address.includes('://') ? address : `http://${address}`;
   });
-  const calls = new HttpCalls({ ...(options as HttpOptions), endpoints: addresses });
+  const calls = new HttpCalls({ ...(options as HttpOptions<Password>), endpoints: addresses });
   await calls.call(SERVICES['etcdserverpb.Maintenance'].Status, {});
   return new BrowserStore(calls);
 }

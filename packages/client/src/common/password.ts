@@ -3,9 +3,12 @@ import { bounded, type CallOptions, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
 import { invalidRequest } from './errors.js';
 
+/** A password, or a function that returns the current one. */
+export type Password = string | (() => string | Promise<string>);
+
 export interface PasswordSource {
   readonly user: string;
-  readonly password: string | (() => string | Promise<string>);
+  readonly password: Password;
 }
 
 /** Returns the password for the next login. Rejects if the application's function fails, or exceeds the limits. */

@@ -8,7 +8,11 @@ import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { LEASE } from '@quorate/testkit/servers/permission-table';
 import { type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 
-function storeOf(t: TestContext, { address }: RunningEtcd, options: Partial<ClientOptions>): ClientStore {
+function storeOf(
+  t: TestContext,
+  { address }: RunningEtcd,
+  options: Partial<ClientOptions<string | (() => string | Promise<string>)>>,
+): ClientStore {
   const store = new ClientStore(new Client({ endpoints: [address], ...options }));
   t.after(() => store.close());
   return store;

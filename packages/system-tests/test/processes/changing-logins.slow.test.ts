@@ -70,7 +70,9 @@ test('no call fails and nothing ends when users are turned on, or a password, ro
   const waits = (): number =>
     warnings.mock.calls.filter((call) => String(call.arguments[0]).includes('waits for a valid password')).length;
   const address = await balancerOf(t, cluster);
-  const logIn = async (auth: NonNullable<ClientOptions['auth']>): Promise<ClientStore> => {
+  const logIn = async (
+    auth: NonNullable<ClientOptions<string | (() => string | Promise<string>)>['auth']>,
+  ): Promise<ClientStore> => {
     const store = await connect({ endpoints: [address], auth, callTimeoutMs: 60_000 });
     stores.push(store);
     return store;
