@@ -6,7 +6,7 @@ const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', 
 /** Names that mean a build's output only beside a package.json. */
 const PROJECT_FOLDERS: ReadonlySet<string> = new Set(['dist', 'build', 'out']);
 
-/** Returns the build's output that contains the folder. This is no `for` loop, because Next.js 16 miscompiled an import in its update. */
+/** Returns the build's output that contains the folder. It recurses, because Next.js 16 miscompiles a `for` loop whose step calls an import. */
 function outputAround(folder: string): string | undefined {
   const { dir, base } = path.parse(folder);
   const isOutput =

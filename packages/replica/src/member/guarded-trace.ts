@@ -8,7 +8,8 @@ const WARNING_TRACE: Tracer = {
   event: (name, data) => {
     if (name === 'file-damaged') {
       const { reason } = data as unknown as TraceEvents['file-damaged'];
-      const advice = 'The store writes its data again from memory. Keep cleanups and builds out of its data directory';
+      const advice =
+        'The store writes its data again from memory. Keep cleanups and builds out of its data directory. To erase a store, await close() first';
       process.emitWarning(`${reason}. ${advice}`, { code: 'QUORATE_DIRECTORY' });
     }
     if (name !== 'snapshot-contradicts') return;
