@@ -67,7 +67,10 @@ async function waitsBeside(
   }
 }
 
-const servers = await EtcdServers.start({ command: [process.execPath, programOf(checkout, 'quorate-etcd')], members: 3 });
+const servers = await EtcdServers.start({
+  command: [process.execPath, programOf(checkout, 'quorate-etcd')],
+  members: 3,
+});
 try {
   await using store = await (await clientOf(checkout)).connect(servers.endpoints);
   const neighbours = {

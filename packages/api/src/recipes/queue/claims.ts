@@ -59,6 +59,14 @@ export interface JobStep extends DoneJob {
   readonly next: Choice;
 }
 
+/** The slot of a running job, for which the write of a failure or a completion also claims the next job. */
+export interface NextJob {
+  /** Chooses the job, and takes the slot out of `slots`. A successor needs a result that ends the group's turn. */
+  choose(maySucceed: boolean): Choice | undefined;
+  /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
+  taken(claim: Claim | undefined): void;
+}
+
 /** Where a job goes after a failed attempt. */
 export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
@@ -66,6 +74,8 @@ export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepM
 const WARNING_MS = 60_000;
 
 export class Claims {
+  /** The slots of the running jobs. */
+  readonly slots: Map<Claim, NextJob> = new Map();
   /** True once a request that claims jobs has failed with an unknown outcome. */
   #mayHoldUnknown = false;
   readonly #store: BasicStore;
@@ -122,11 +132,7 @@ export class Claims {
     const compare = steps.map(({ claim }) => this.#isMine(claim));
     const write = (lease: bigint): Promise<TxnResult> => {
       const operations = steps.map((step) => this.#taking(step.next, step));
-      for (const step of steps) {
-        // The claim of a successor ends the turn itself, because a transaction may not both delete and put a key.
-        const job = step.next.isSuccessor ? { ...step.job, group: undefined } : step.job;
-        operations.push(...this.#finishing({ ...step, job }, lease));
-      }
+      for (const step of steps) operations.push(...this.#finishing(step, lease, step.next));
       const isGrowing = steps.some(({ kept }) => kept !== undefined);
       return this.#claiming(this.#write(compare, operations, isGrowing));
     };
@@ -154,8 +160,10 @@ export class Claims {
     const { claim } = done;
     const keeping = (kept: DoneJob['kept'], lease: bigint): Promise<TxnResult> => {
       const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
-      const success = [op.txn(conditions, [...operations, ...this.#finishing({ ...done, kept }, lease)])];
-      return this.#write(compare, success, mayNeedSpace || kept !== undefined);
+      return this.#withNext(claim, done, (next, taking) => {
+        const all = [...operations, ...this.#finishing({ ...done, kept }, lease, next), ...taking];
+        return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || kept !== undefined);
+      });
     };
     const write = (lease: bigint): Promise<TxnResult> =>
       keeping(done.kept, lease).catch((error: unknown) => {
@@ -270,6 +278,28 @@ export class Claims {
     warn(`a worker of ${this.#keys.name} ${what}`, error.message);
   }
 
+  /** Sends a result, the first time with the slot's next claim as its last operation. With `done`, both are in a nested transaction. */
+  async #withNext(
+    claim: Claim,
+    done: DoneJob | undefined,
+    write: (next: Choice | undefined, taking: readonly Operation[]) => Promise<TxnResult>,
+  ): Promise<TxnResult> {
+    const slot = this.slots.get(claim);
+    const next = slot?.choose(done !== undefined);
+    if (slot === undefined || next === undefined) return await write(undefined, []);
+    try {
+      const written = await this.#claiming(write(next, [this.#taking(next, done)]));
+      const [inner] = written.results;
+      const { succeeded, results } = done !== undefined && inner?.kind === 'txn' ? inner : written;
+      if (succeeded) slot.taken(claimIn(next, written.revision, results.at(-1)));
+      return written;
+    } catch (error) {
+      // The store may have refused only the claim: it needs room and a lease, and makes the request larger.
+      if (!(error instanceof StoreError) || error.outcome === 'unknown' || isPassing(error)) throw error;
+      return await write(undefined, []);
+    }
+  }
+
   #claiming(write: Promise<TxnResult>): Promise<TxnResult> {
     return write.catch((error: unknown) => {
       this.#mayHoldUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
@@ -312,7 +342,7 @@ export class Claims {
     return op.txn(conditions, operations, [endingTurn(line, done.claim.id)]);
   }
 
-  #finishing({ claim, job, kept }: DoneJob, lease: bigint): readonly Operation[] {
+  #finishing({ claim, job, kept }: DoneJob, lease: bigint, next?: Choice): readonly Operation[] {
     const keys = this.#keys;
     const { id } = claim;
     return [
@@ -320,7 +350,8 @@ export class Claims {
       ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
       ...this.#keeping(id, kept),
       ...this.#releasing(claim),
-      ...leaving(keys, id, job),
+      // The claim of a successor ends the turn itself, because a transaction may not both delete and put a key.
+      ...leaving(keys, id, next?.isSuccessor ? { ...job, group: undefined } : job),
     ];
   }
 
@@ -343,7 +374,9 @@ export class Claims {
   async #ifMine(claim: Claim, operations: readonly Operation[]): Promise<boolean> {
     let isUnknown = false;
     const written = await this.#recording(claim, () =>
-      commit(this.#store, [this.#isMine(claim)], operations).catch((error: unknown) => {
+      this.#withNext(claim, undefined, (_, taking) =>
+        commit(this.#store, [this.#isMine(claim)], [...operations, ...taking]),
+      ).catch((error: unknown) => {
         isUnknown ||= error instanceof StoreError && error.outcome === 'unknown';
         throw error;
       }),

@@ -1,6 +1,6 @@
 /**
  * A queue's worker. It claims the jobs that a dispatcher offers (offers.ts), and runs them in up to `parallel` *slots*. A slot that knows
- * its next job claims it in the transaction that records the last one as done.
+ * its next job claims it in the transaction that records the last one's result.
  */
 import type { DispatchResponse, JobOffer } from '@quorate/proto';
 import { checks } from '../../arguments/kinds.js';
@@ -188,7 +188,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   /** Begins to claim the next job, if any may start now. */
   #takeNext(): Promise<Claim | undefined> | undefined {
-    const choice = this.#choose();
+    const choice = this.#choose(false);
     return choice && this.#take(choice);
   }
 
@@ -201,20 +201,20 @@ class Worker<Type> implements Neighbour, OffersOwner {
     return mayStart;
   }
 
-  /** Chooses the job for a free slot, or for the slot whose job `doneId` is done. */
-  #choose(doneId?: string): Choice | undefined {
+  /** Chooses the job for a free slot, or for one that `isRecording` its result. */
+  #choose(isRecording: boolean, successor?: JobOffer): Choice | undefined {
     const [isolation, offers, lease] = [this.#isolation, this.#offers, this.#lease];
     if (lease === undefined) return undefined;
     while (this.#arrange()) {
-      const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + (doneId === undefined ? 0 : 1) : 1;
-      const offer = (doneId === undefined ? undefined : offers.successorOf(doneId)) ?? offers.first(freeSlots);
+      const freeSlots = isolation.isOpen ? this.parallel - this.#slots.size + Number(isRecording) : 1;
+      const offer = successor ?? offers.first(freeSlots);
       if (offer === undefined) return undefined;
       if (!this.#isSuspect(offer)) {
         isolation.withdraw(this);
         return this.#choiceOf(offer, lease, isolation.isSingle ? 'alone' : 'shared');
       }
       // The process may be idle once this slot has recorded its result.
-      if (doneId !== undefined) return undefined;
+      if (isRecording) return undefined;
       if (isolation.mayRequest && isolation.isIdle) isolation.request(this);
       if (isolation.isClearedFor(this)) {
         isolation.hold(offer);
@@ -238,26 +238,34 @@ class Worker<Type> implements Neighbour, OffersOwner {
     return alone + shared >= (this.#place.queue.attempts === SUSPECT_CRASHES ? SUSPECT_CRASHES - 1 : SUSPECT_CRASHES);
   }
 
-  /** Runs jobs in one slot, as long as each is done and another is on offer. */
+  /** Runs jobs in one slot, as long as another is on offer. */
   async #occupy(first: Promise<Claim | undefined>): Promise<void> {
     let claim = await first;
     while (claim !== undefined) claim = await this.#advance(claim);
   }
 
-  /** Runs a job. If it is done, records that and claims the next one. */
+  /** Runs a job, records its result, and claims the next one. */
   async #advance(claim: Claim): Promise<Claim | undefined> {
     const { claims } = this.#place;
     let next: Choice | undefined;
     let taken = 'apart' as Taken;
     this.#offers.claimed(claim.revision);
+    const choose = (maySucceed: boolean): Choice | undefined => {
+      claims.slots.delete(claim);
+      // An orphan gets the slot first, or it would wait for the end of the backlog.
+      if (this.#orphans.size === 0)
+        next = this.#choose(true, maySucceed ? this.#offers.successorOf(claim.id) : undefined);
+      return next;
+    };
+    claims.slots.set(claim, { choose, taken: (won) => (taken = won) });
     await this.#attempt(claim, async (done) => {
       // The write below deletes the claim. The dispatcher's report of that deletion must not count as the loss of the job.
       this.#attempts.delete(claim.id);
-      // An orphan gets the slot first, or it would wait for the end of the backlog.
-      if (this.#orphans.size === 0) next = this.#choose(claim.id);
-      if (next !== undefined) taken = await this.#steps.take({ ...done, next });
+      const chosen = choose(true);
+      if (chosen !== undefined) taken = await this.#steps.take({ ...done, next: chosen });
       if (taken === 'apart') await claims.finish(done);
     });
+    claims.slots.delete(claim);
     this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
     // The release may have left an orphan for another slot.

@@ -1,7 +1,7 @@
 /** Tests that no job, group or worker holds the others up, under a virtual clock. */
 import assert from 'node:assert/strict';
 import { describe, it, test } from 'node:test';
-import { JobError, type NewJob, Store } from '@quorate/api';
+import { JobError, type NewJob, op, Store } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { clientOf, PLACES, wait } from './fleet.js';
 
@@ -70,6 +70,25 @@ for (const [place, processOf] of Object.entries(PLACES)) {
         const writes = [app, store].map((one) => t.mock.method(Store.backendOf(one), 'txn').mock);
         await store.clock.advance(40_000);
         assert.deepEqual([runs, writes.flatMap(({ calls }) => calls).length], [values, 20]);
+      }
+    });
+
+    it('a failure and a completion carry the next claim too', async (t) => {
+      for (const job of [{ value: 'fails' }, { value: 'completes' }, { value: 'completes', group: 'g' }]) {
+        const store = testStore();
+        const app = processOf(store);
+        await store.queue('q').addMany(many(10, job));
+        void app.queue('q', { attempts: 1 }).work(async ({ value }, { completion }) => {
+          await wait(app, 200);
+          assert.equal(value, 'completes');
+          completion.do(op.increment('completed'));
+        });
+        await store.clock.advance(100);
+        const writes = t.mock.method(Store.backendOf(app), 'txn').mock;
+        await store.clock.advance(3_000);
+        assert.equal(writes.callCount(), 10);
+        const { failed } = await store.queue('q').counts();
+        assert.equal(failed + Number((await store.kv.get('completed'))?.value ?? 0), 10);
       }
     });
 
