@@ -90,8 +90,7 @@ export function testTransactions(opened: () => Opened): void {
       await store.transact(async (tx) => {
         const page = await tx.range({ prefix, limit: 1 });
         assert.throws(() => page.count, /no count/);
-        // An embedded member has no second store, so `other` is the function's own there.
-        if (++runs === 1) await unwatched(() => other.txn().do(change).commit());
+        if (++runs === 1) await other.txn().do(change).commit();
         assert.deepEqual(await tx.range({ prefix, limit: 1 }), page);
         tx.put('app/part', '');
       });
@@ -137,7 +136,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.kv.range({ prefix: 'app/orders/' })).count, 2);
   });
 
-  test('a write past tx of what the function has read is refused, and not sent', async () => {
+  test('a nested write of what the function has read is refused, and not sent', async () => {
     const { store } = opened();
     const key = 'app/past/a';
     const balance = store.value(key).json<number>();
@@ -146,10 +145,6 @@ export function testTransactions(opened: () => Opened): void {
     const writes = [
       () => store.transact((inner) => inner.update(balance, (old) => old - 10)),
       () => store.transact(() => balance.put(0)),
-      () => balance.put(0),
-      () => balance.update((old) => old - 10),
-      () => store.kv.increment(key),
-      () => store.kv.deleteRange({ prefix: 'app/past/' }),
     ];
     for (const read of reads) {
       for (const write of writes) {
@@ -164,6 +159,46 @@ export function testTransactions(opened: () => Opened): void {
     });
     await assert.rejects(readsLater, { kind: 'invalid', message: /has written app\/past\/a past tx/ });
     assert.equal(texts(await store.kv.getMany([key, 'app/past/b'])), '101-');
+  });
+
+  test('a write past tx that every run would repeat is applied once, and the error says so', async () => {
+    const { store } = opened();
+    const key = 'app/again/a';
+    const count = store.value(key).json<number>();
+    const writes = [
+      (old: number) => count.put(old + 1),
+      () => count.update((old) => old + 1),
+      () => store.kv.increment(key),
+    ];
+    for (const write of writes) {
+      await count.put(0);
+      const call = store.transact(async (tx) => {
+        await write((await tx.get(count)) ?? NaN);
+        tx.put('app/again/b', '');
+      });
+      await assert.rejects(call, { kind: 'invalid', message: /has written app\/again\/a past tx.*stays/ });
+      assert.equal(texts(await store.kv.getMany([key, 'app/again/b'])), '1-');
+    }
+  });
+
+  test('a function may write past tx what it has read, if it then throws, commits nothing or writes only once', async () => {
+    const { store } = opened();
+    const [failures, seed, copy] = ['app/meant/failures', 'app/meant/seed', 'app/meant/copy'];
+    for (const expected of [/wrong/, /wrong/, /locked/]) {
+      const login = store.transact(async (tx) => {
+        if (Number((await tx.get(failures))?.value) >= 2) throw new Error('locked');
+        await store.kv.increment(failures);
+        throw new Error('wrong password');
+      });
+      await assert.rejects(login, expected);
+    }
+    await store.transact(async (tx) => {
+      const found = await tx.get(seed);
+      if (found === undefined) await store.kv.put(seed, 's');
+      tx.put(copy, found?.value ?? '');
+    });
+    await store.transact(async (tx) => (await tx.get(seed)) && (await store.kv.delete(seed)));
+    assert.equal(texts(await store.kv.getMany([failures, seed, copy])), '2-s');
   });
 
   test('a write past tx that cannot repeat without end commits alone', async () => {

@@ -13,6 +13,8 @@ export type AnyResult = Partial<TxnResult & DeleteResult>;
 export interface Observer {
   /** Sees a request before it is sent, and throws to refuse it. May return a function that receives the result. */
   notice(request: MessageInit<TxnRequest>): ((result: AnyResult) => void) | undefined;
+  /** Learns that the function has begun another transaction. */
+  noteNested(): void;
 }
 
 interface Scope {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
-import type { Tx, Value } from '@quorate/api';
+import { op, type Tx, type Value } from '@quorate/api';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 
 type Work = (tx: Tx, store: TestStore, sum: Value<number, number, never>) => Promise<unknown>;
@@ -90,7 +90,7 @@ test('a slip that a function first makes after many calls is not repeated, and i
   const checkout = (slips: boolean): Promise<void> =>
     store.transact(async (tx) => {
       tx.put('order', String(await tx.get(paid)));
-      if (slips) await store.kv.increment('paid');
+      if (slips) await store.transact((inner) => inner.do(op.increment('paid')));
     });
   for (let call = 0; call < 110; call++) await checkout(false);
   for (let call = 0; call < 110; call++) await assert.rejects(checkout(true), /write past tx/);

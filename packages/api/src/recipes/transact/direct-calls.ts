@@ -2,22 +2,17 @@
  * Judges the requests that a transaction's function sends past `tx`. They never join the transaction, because a program may rely on their
  * committing alone.
  *
- * A checkout reads a balance, and calls a helper that pays with a transaction of its own. That payment fails the checkout's commit, so the
- * checkout would run and pay again until its deadline. Such a write is refused. All other requests cause a warning.
+ * A direct write of a key that the function reads fails the function's commit, so it may be repeated until the deadline. But it may be
+ * right: a login counts a wrong password and throws, or a function creates a missing key. So it is sent in one run, and refused in the next.
+ *
+ * A checkout reads a balance, and calls a helper that pays with a transaction of its own. That write is refused in the first run already.
  */
 import type { MessageInit, TxnRequest } from '@quorate/proto';
-import { type Span, spanOf } from '../../arguments/key-order.js';
+import { overlaps, type Span, spanOf } from '../../arguments/key-order.js';
 import { invalid } from '../../common/errors.js';
 import { textOfId } from '../../common/key-texts.js';
 import type { Backend, Operation } from '../../store/backend.js';
-import {
-  type AnyResult,
-  IS_WATCHING_COSTLY,
-  isWatched,
-  type Observer,
-  observersOf,
-  watched,
-} from '../../store/boundary.js';
+import { type AnyResult, IS_WATCHING_COSTLY, type Observer, observersOf, watched } from '../../store/boundary.js';
 import { spansChangedBy } from '../../store/markers.js';
 import type { ReadSet } from './read-set.js';
 import { warnOf } from './slips.js';
@@ -35,7 +30,6 @@ interface DirectWrite {
   changed: readonly Span[];
   /** Infinity until the response has come. */
   revision: number;
-  readonly isCreation: boolean;
 }
 
 /** The direct requests of all runs of one call. */
@@ -45,12 +39,15 @@ export class DirectCalls {
   #runs = 0;
   /** The direct writes of the newest run. */
   #writes: DirectWrite[] = [];
-  #hasCreationConflicted = false;
+  /** The direct writes that have failed the commit of an earlier run. */
+  #clashes: readonly Span[] = [];
+  #hasUnwatchedRun = false;
+  #hasNested = false;
 
   constructor(backend: Backend, work: (...given: never[]) => unknown) {
     this.#backend = backend;
     this.#source = IS_WATCHING_COSTLY ? Function.prototype.toString.call(work) : '';
-    if (isWatched() && observersOf(backend).length > 0) warnOf(backend, 'nested');
+    for (const outer of observersOf(backend)) outer.noteNested();
   }
 
   during<Result>(reads: ReadSet, run: () => Promise<Result>): Promise<Result> {
@@ -58,24 +55,39 @@ export class DirectCalls {
     this.#writes = [];
     if (IS_WATCHING_COSTLY && this.#runs === 1) {
       const clean = cleanRuns.get(this.#source) ?? 0;
-      if (clean >= CLEAN_RUNS) return run();
+      this.#hasUnwatchedRun = clean >= CLEAN_RUNS;
+      if (this.#hasUnwatchedRun) return run();
       if (cleanRuns.size >= FUNCTIONS_MAX) cleanRuns.clear();
       cleanRuns.set(this.#source, clean + 1);
     }
-    return watched(this.#backend, { notice: (request) => this.#notice(request, reads) }, run);
+    const noteNested = (): void => {
+      this.#hasNested = true;
+      warnOf(this.#backend, 'nested');
+    };
+    return watched(this.#backend, { notice: (request) => this.#notice(request, reads), noteNested }, run);
   }
 
-  /** Throws if the run has caused its own conflict, by a direct write of a key that it has read afterwards at the older revision. */
+  /** Throws if this is the second run whose own direct write has caused its conflict. */
   checkRepeatable(reads: ReadSet): void {
-    const mayHaveCreated = !this.#hasCreationConflicted;
-    for (const { changed, revision, isCreation } of this.#writes) {
-      const clash = revision > reads.revision ? changed.find((span) => reads.guards(span)) : undefined;
-      if (clash === undefined) continue;
-      this.#hasCreationConflicted = true;
-      if (isCreation && mayHaveCreated) continue;
-      const cause = `the transaction's function has written ${textOfId(clash.start)} past tx, and has also read it with tx`;
-      throw invalid(`${cause}, so it cannot commit. That write stays, and nothing was written through tx: ${ADVICE}`);
-    }
+    const clashes = this.#writes
+      .flatMap(({ changed, revision }) => (revision > reads.revision ? changed : []))
+      .filter((span) => reads.guards(span));
+    if (clashes[0] === undefined) return;
+    if (this.#clashes.length > 0) throw repeated(clashes[0]);
+    this.#clashes = clashes;
+  }
+
+  /** Throws if a direct write must not be sent. */
+  #checkWrite(changed: readonly Span[], reads: ReadSet): void {
+    const guarded = changed.find((span) => reads.guards(span));
+    const earlier = this.#clashes.find(
+      (clash) => guarded !== undefined || changed.some((span) => overlaps(span, clash)),
+    );
+    if (earlier !== undefined) throw repeated(earlier);
+    if (guarded === undefined || !(this.#hasNested || this.#hasUnwatchedRun)) return;
+    const cause = `a transaction's function has read ${textOfId(guarded.start)}, so a write past tx would fail its commit`;
+    const doubt = this.#runs > 1 ? ', but an earlier run of the function may have made it' : '';
+    throw invalid(`${cause}. This write was not sent${doubt}: ${ADVICE}`);
   }
 
   #notice(request: MessageInit<TxnRequest>, reads: ReadSet): ReturnType<Observer['notice']> {
@@ -88,13 +100,8 @@ export class DirectCalls {
       return undefined;
     }
     cleanRuns.delete(this.#source);
-    const write: DirectWrite = { changed, revision: Infinity, isCreation: needsAbsence(request) };
-    const clash = write.isCreation ? undefined : changed.find((span) => reads.guards(span));
-    if (clash !== undefined) {
-      const cause = `a transaction's function has read ${textOfId(clash.start)}, so a write past tx would repeat it without end`;
-      const earlier = this.#runs > 1 ? ', but an earlier run of the function may have made it' : '';
-      throw invalid(`${cause}. This write was not sent${earlier}: ${ADVICE}`);
-    }
+    if (!needsAbsence(request)) this.#checkWrite(changed, reads);
+    const write: DirectWrite = { changed, revision: Infinity };
     warnOf(this.#backend, 'write', last.start);
     this.#writes.push(write);
     return (result) => {
@@ -102,6 +109,11 @@ export class DirectCalls {
       write.changed = spansChangedBy(appliedBy(request, result));
     };
   }
+}
+
+function repeated({ start }: Span): Error {
+  const cause = `the transaction's function has written ${textOfId(start)} past tx, and has also read it with tx`;
+  return invalid(`${cause}, so it cannot commit. That write stays, and nothing was written through tx: ${ADVICE}`);
 }
 
 /** Returns the operations that have run, without the deletions that have found nothing. */
