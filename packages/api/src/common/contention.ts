@@ -8,7 +8,7 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { type Line, refusalDelayMs, TurnOrder } from './turns.js';
+import { type Line, refusalDelayMs, TurnOrder, type TurnTaker } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
@@ -68,7 +68,7 @@ export class Contention {
   /** Waits for a turn, and makes attempts in it. Returns CONFLICT if the time is too short. */
   async #inTurn<Result>(
     write: OptimisticWrite<Result>,
-    line: Line,
+    line: Line<TurnTaker>,
     names: readonly string[],
   ): Promise<Result | typeof CONFLICT> {
     const clock = this.#clock;
@@ -85,12 +85,12 @@ export class Contention {
     try {
       await bounded(clock, write.left(), 'rejected', () => turn.begun);
       stopTimer = clock.after(TURN_MS_MAX, turn.end);
-      for (let hasTime = line.mayBegin(givenMs, leftMs()); hasTime; hasTime = line.mayCommit(leftMs())) {
+      for (let hasTime = line.mayBegin(givenMs, leftMs()); hasTime; hasTime = line.mayCommit(givenMs, leftMs())) {
         const begunMs = clock.nowMs();
         turnBegunMs ??= begunMs;
         let sentMs: number | undefined;
         const result = await write.attempt(() => {
-          if (line.mayCommit(leftMs())) sentMs = clock.nowMs();
+          if (line.mayCommit(givenMs, leftMs())) sentMs = clock.nowMs();
           return sentMs !== undefined;
         });
         if (sentMs !== undefined) line.noteCommit(Math.min(clock.nowMs() - sentMs, TURN_MS_MAX));

@@ -11,6 +11,8 @@ const WEIGHT = 1 / 8;
 const WAIT_SHARE_MAX = 0.8;
 /** The share of its time that a caller of an overloaded line needs for its turn. A pause of the process then leaves no outcome unknown. */
 const SPARE_SHARE = 0.05;
+/** The number of callers at the front of a line among which the next one is chosen, and the number of times that one can be overtaken. */
+const OVERTAKES_MAX = 8;
 
 /** Returns the delay of an early refusal. Without one, a caller that tries again at once would never yield to the event loop. */
 export function refusalDelayMs(givenMs: number): number {
@@ -25,11 +27,11 @@ function meanWith(meanMs: number, tookMs: number): number {
  * The callers that wait for one name, and the pace of their turns. In an overloaded line that served everybody, each caller would reach
  * the front just before its deadline, and none would see the response to its commit.
  */
-export class Line {
+export class Line<Caller = unknown> {
   /** Undefined for the own line of a caller without names. */
   readonly name: string | undefined;
-  /** The callers in order, each as the function that starts it. */
-  readonly callers: Set<() => unknown> = new Set();
+  /** The callers in the order of their arrival. */
+  readonly callers: Set<Caller> = new Set();
   #turnMs = 0;
   #commitMs = 0;
   /** The longest time in milliseconds that has not been enough for a caller. */
@@ -51,6 +53,11 @@ export class Line {
     this.#missedMs = Math.max(this.#missedMs, givenMs);
   }
 
+  /** Forgets the misses, because one long turn has caused them, and not the number of callers. */
+  noteStall(): void {
+    this.#missedMs = 0;
+  }
+
   /** Whether a caller with `givenMs` until its deadline should wait at all. */
   mayJoin(givenMs: number): boolean {
     return !this.#isOverloadedFor(givenMs) || this.callers.size * this.#turnMs <= WAIT_SHARE_MAX * givenMs;
@@ -58,12 +65,13 @@ export class Line {
 
   /** Whether a caller should use its turn, instead of leaving the turn to a caller with more time. */
   mayBegin(givenMs: number, leftMs: number): boolean {
-    if (this.callers.size === 1 || !this.#isOverloadedFor(givenMs)) return this.mayCommit(leftMs);
+    if (this.callers.size === 1 || !this.#isOverloadedFor(givenMs)) return this.mayCommit(givenMs, leftMs);
     return leftMs > Math.max(SPARE_SHARE * givenMs, 2 * this.#turnMs);
   }
 
-  mayCommit(leftMs: number): boolean {
-    return leftMs > 2 * this.#commitMs;
+  /** Whether a commit can expect its response in time. Without overload, a small chance is enough, so that a burst is served whole. */
+  mayCommit(givenMs: number, leftMs: number): boolean {
+    return leftMs > (this.#isOverloadedFor(givenMs) ? 2 : 1 / 8) * this.#commitMs;
   }
 
   /**
@@ -81,9 +89,16 @@ export interface Turn {
   readonly end: () => void;
 }
 
+export interface TurnTaker {
+  readonly names: readonly string[];
+  readonly claim: () => void;
+  /** The number of later callers that have had their turn first. */
+  overtakes: number;
+}
+
 export class TurnOrder {
   /** The lines that have callers. */
-  readonly #lines = new Map<string | undefined, Line>();
+  readonly #lines = new Map<string | undefined, Line<TurnTaker>>();
   /** For each claimed name, the end of its last claim. */
   readonly #claims = new Map<string, Promise<unknown>>();
 
@@ -93,31 +108,46 @@ export class TurnOrder {
   }
 
   /** Returns the line of the busiest name. */
-  lineFor(names: readonly string[]): Line {
+  lineFor(names: readonly string[]): Line<TurnTaker> {
     const loadOf = (name: string): number => (this.#lines.get(name)?.callers.size ?? 0) + Number(this.isClaimed(name));
     if (names.length === 0) return new Line(undefined);
     const busiest = names.reduce((best, name) => (loadOf(name) > loadOf(best) ? name : best));
     return this.#lines.get(busiest) ?? new Line(busiest);
   }
 
-  join(line: Line, names: readonly string[]): Turn {
+  join(line: Line<TurnTaker>, names: readonly string[]): Turn {
     let claimed: Turn | undefined;
     let claim!: () => void;
     const begun = new Promise((resolve) => {
       claim = () => resolve((claimed ??= this.#claim(names)).begun);
     });
-    if (line.callers.add(claim).size === 1) {
+    const caller = { names, claim, overtakes: 0 };
+    if (line.callers.add(caller).size === 1) {
       if (line.name !== undefined) this.#lines.set(line.name, line);
       claim();
     }
     const end = (): void => {
-      if (!line.callers.delete(claim) || claimed === undefined) return;
+      if (!line.callers.delete(caller) || claimed === undefined) return;
       claimed.end();
-      const [next] = line.callers;
+      const next = this.#nextOf(line);
       if (next === undefined) this.#lines.delete(line.name);
-      else next();
+      else next.claim();
     };
     return { begun, end };
+  }
+
+  /** Prefers a caller whose other names are free. The line's name would be idle while the first caller waits for a second busy name. */
+  #nextOf(line: Line<TurnTaker>): TurnTaker | undefined {
+    const blocked: TurnTaker[] = [];
+    for (const caller of line.callers) {
+      if (caller.names.every((name) => name === line.name || !this.isClaimed(name))) {
+        for (const earlier of blocked) earlier.overtakes += 1;
+        return caller;
+      }
+      blocked.push(caller);
+      if (Math.max(blocked.length, caller.overtakes) >= OVERTAKES_MAX) break;
+    }
+    return blocked[0];
   }
 
   /** A caller claims all its names at once, so no two callers can wait for each other. */

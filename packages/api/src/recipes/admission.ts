@@ -8,12 +8,12 @@ import { cancelled } from '../common/signals.js';
 import { Line, refusalDelayMs } from '../common/turns.js';
 import type { BasicStore } from '../store/basic-store.js';
 
-/** The most that one hold counts in the estimate, as a share of the waiter's time. A few waiters behind a long hold are no overload. */
+/** The share of a waiter's time above which a hold is a stall. One long holder says nothing about the pace of the next holders. */
 const TURN_SHARE_MAX = 1 / 4;
 
 interface Waiters {
   readonly line: Line;
-  /** The time at which the last of them became a holder, or the first began to wait. */
+  /** The time at which a waiter last became a holder, or the first waiter began to wait. */
   servedMs: number;
 }
 
@@ -40,7 +40,9 @@ export async function admitted<Result>(
   line.callers.add(wait);
   try {
     const result = await wait();
-    line.noteTurn(Math.min(clock.nowMs() - waiters.servedMs, TURN_SHARE_MAX * limitMs));
+    const tookMs = clock.nowMs() - waiters.servedMs;
+    if (tookMs > TURN_SHARE_MAX * limitMs) line.noteStall();
+    else line.noteTurn(tookMs);
     waiters.servedMs = clock.nowMs();
     return result;
   } catch (error) {

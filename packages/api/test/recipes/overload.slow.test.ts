@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
+import { TurnOrder } from '@quorate/api/common/turns';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 
 const LOAD_MS = 60_000;
@@ -124,7 +125,10 @@ test('a lasting overload is refused early, and the refused calls write nothing',
   );
   const refused = endings.slice(300).filter(({ kind }) => kind === 'conflict');
   assert.ok(refused.filter(({ tookMs }) => tookMs < 300).length > 0.9 * refused.length);
-  assert.equal(await store.value('busy').json().get(), endings.filter(({ kind }) => kind === 'ok').length);
+  const ended = (wanted: string): number => endings.filter(({ kind }) => kind === wanted).length;
+  const unconfirmed = Number(await store.value('busy').json().get()) - ended('ok');
+  assert.ok(ended('outcome-unknown') <= 1, 'only the first caller that runs out of time may be left in doubt');
+  assert.ok(unconfirmed >= 0 && unconfirmed <= ended('outcome-unknown'));
 });
 
 test('a burst that needs nearly all of its deadline is served whole, also beside an impatient caller', async () => {
@@ -155,6 +159,21 @@ test('a caller of two busy keys gets its turn', async () => {
   assert.ok(kind === 'ok' && tookMs < 3_000, `${kind} after ${tookMs} ms`);
 });
 
+test('a caller that waits for a second name is overtaken, but only eight times', async () => {
+  await using store = testStore();
+  const turns = new TurnOrder();
+  const other = turns.join(turns.lineFor(['b']), ['b']);
+  const order: number[] = [];
+  const served = Array.from({ length: 12 }, async (_, at) => {
+    const turn = turns.join(turns.lineFor(['a']), at === 1 ? ['a', 'b'] : ['a']);
+    await turn.begun;
+    order.push(at);
+    turn.end();
+  });
+  await settled(store, Promise.all([...served, pause(store.clock, 100).then(other.end)]));
+  assert.deepEqual(order, [0, 2, 3, 4, 5, 6, 7, 8, 9, 1, 10, 11]);
+});
+
 test('a long transaction names the key or the range that keeps changing', async () => {
   await using store = testStore();
   const other = store.another();
@@ -178,4 +197,34 @@ test('waiters behind one long hold each wait for all of their time', async () =>
     offer([store], 30, 30_000, () => store.lock('busy', HOLD)),
   );
   assert.ok(endings.every(({ kind, tookMs }) => kind === 'conflict' && tookMs >= DEADLINE_MS));
+});
+
+test('a waiter that has given up behind a long hold does not cost a later burst its places', async () => {
+  await using store = testStore({ seed: 1 });
+  const hold = async (atMs: number, forMs: number): Promise<void> => {
+    await pause(store.clock, atMs);
+    await store.lock('busy', HOLD, () => pause(store.clock, forMs));
+  };
+  const missed = assert.rejects(hold(100, 5), { kind: 'conflict' });
+  const burst = Array.from({ length: 100 }, () => hold(12_100, 5));
+  await settled(store, Promise.all([hold(1, 12_000), missed, hold(5_000, 200), hold(5_000, 200), ...burst]));
+});
+
+/** Starts 60 calls at once. Returns the time that they need, and rejects if one fails. */
+async function burstMs(seed: number, call: Call): Promise<number> {
+  await using store = testStore({ seed, delayMs: 20 });
+  const calls = Promise.all(Array.from({ length: 60 }, () => call(store)));
+  return await settled(
+    store,
+    calls.then(() => store.clock.nowMs()),
+  );
+}
+
+test('a burst that ends a millisecond before its deadline is served whole', async () => {
+  for (const seed of [1, 2, 3]) {
+    const within = (deadlineMs: number): Promise<number> =>
+      burstMs(seed, (store) => store.value('busy').text({ initial: '' }).update(String, { deadlineMs }));
+    const neededMs = await within(LOAD_MS);
+    assert.equal(await within(neededMs + 1), neededMs);
+  }
 });
