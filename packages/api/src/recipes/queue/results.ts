@@ -1,7 +1,6 @@
 /** The records of finished jobs, for queues with `keepDoneMs`, and the wait for them. */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { shown } from '../../arguments/values.js';
-import { backoffMs } from '../../common/backoff.js';
 import { messageOf, STORE_CLOSED, StoreError } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { octets } from '../../common/octets.js';
@@ -9,14 +8,12 @@ import { cancelled, linked } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { deadlineOf } from '../deadline.js';
 import { isGap, isPassing, persist } from '../retry.js';
+import { departureOf } from './departures.js';
 import { jobOf, type QueuedJob } from './inspection.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
 /** Most bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
 const BYTES_MAX = 1024 * 1024;
-/** Milliseconds after which a waiter reads again. A client leaves a frozen member much sooner for a read than for a quiet watch. */
-const REREAD_MS = 1_000;
-const REREAD_MS_MAX = 8_000;
 
 /**
  * Returns the record of a job whose handler has returned `result`. The work is done, so a result that cannot be kept must not fail the
@@ -48,13 +45,10 @@ export async function endOf<Type>(
 ): Promise<QueuedJob<Type> | undefined> {
   const ends = linked(signal, store.closing);
   const deadline = deadlineOf(store, keys.name, ends, deadlineMs);
-  const [key, call] = [keys.of('jobs', id), { signal: ends.signal }];
   const wait = async (): Promise<{ readonly job: QueuedJob<Type> | undefined }> => {
-    for (let rounds = 0; ; rounds += 1) {
-      const { count, revision } = await store.kv.range({ key, countOnly: true, ...call });
-      const waitMs = backoffMs(rounds, REREAD_MS, REREAD_MS_MAX);
-      if (count > 0 && !(await isDeletedWithin(store, { key, startRevision: revision + 1, ...call }, waitMs))) continue;
-      const job = await jobOf<Type>(store, keys, id, call);
+    for (;;) {
+      await departureOf(store, keys, id, ends.signal);
+      const job = await jobOf<Type>(store, keys, id, { signal: ends.signal });
       // A failed job may have been retried meanwhile.
       if (job === undefined || job.state === 'done' || job.state === 'failed') return { job };
     }
@@ -66,22 +60,6 @@ export async function endOf<Type>(
     throw new StoreError('timeout', 'rejected', `the job ${shown(id)} has not finished within ${deadlineMs} ms`);
   } finally {
     deadline.clear();
-    ends.end();
-  }
-}
-
-async function isDeletedWithin(
-  store: BasicStore,
-  watch: { readonly key: string; readonly startRevision: number; readonly signal: AbortSignal },
-  waitMs: number,
-): Promise<boolean> {
-  const ends = linked(watch.signal);
-  const stopTimer = store.clock.after(waitMs, () => ends.abort());
-  try {
-    for await (const _ of store.watch({ ...watch, noPut: true, signal: ends.signal })) return true;
-    return false;
-  } finally {
-    stopTimer();
     ends.end();
   }
 }

@@ -1,0 +1,121 @@
+/** Reports when jobs leave a queue. All waiters of one store and queue share a watch, which ends with the last of them. */
+import { textOf } from '../../arguments/values.js';
+import { backoffMs } from '../../common/backoff.js';
+import { isTooLarge } from '../../common/errors.js';
+import { linked, onAbort } from '../../common/signals.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op } from '../../store/operations.js';
+import { isGap, isPassing, persist } from '../retry.js';
+import type { QueueKeys } from './keys.js';
+
+/** Milliseconds after which the jobs are read again. A client leaves a frozen member much sooner for a read than for a quiet watch. */
+const REREAD_MS = 1_000;
+const REREAD_MS_MAX = 8_000;
+/** Shortest pause in milliseconds for each awaited job, so that the rate of reads has a limit however many jobs there are. */
+const REREAD_MS_PER_JOB = 2;
+/** Most jobs in one read. etcd allows 128 operations. */
+const READ_MAX = 100;
+
+interface Waiter {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
+}
+
+const stores = new WeakMap<BasicStore, Map<string, Departures>>();
+
+/** Resolves once the job has been absent from the queue, and rejects when the signal is aborted. */
+export function departureOf(store: BasicStore, keys: QueueKeys, id: string, signal: AbortSignal): Promise<void> {
+  const queues = stores.get(store) ?? new Map<string, Departures>();
+  const prefix = keys.of('jobs', '');
+  const departures = queues.get(prefix) ?? new Departures(store, prefix, () => queues.delete(prefix));
+  stores.set(store, queues.set(prefix, departures));
+  return departures.wait(prefix + id, signal);
+}
+
+class Departures {
+  readonly #store: BasicStore;
+  readonly #prefix: string;
+  /** The waiters, by the keys of their jobs. */
+  readonly #waiters = new Map<string, Set<Waiter>>();
+  readonly #ended = new AbortController();
+  /** Number of rounds since the last waiter came. */
+  #quietRounds = 0;
+  #readMax = READ_MAX;
+
+  constructor(store: BasicStore, prefix: string, onEnd: () => void) {
+    this.#store = store;
+    this.#prefix = prefix;
+    onAbort(this.#ended.signal, onEnd);
+    this.#follow().catch((error: unknown) => {
+      this.#ended.abort();
+      for (const waiters of this.#waiters.values()) for (const { reject } of waiters) reject(error);
+    });
+  }
+
+  wait(key: string, signal: AbortSignal): Promise<void> {
+    const waiters = this.#waiters.get(key) ?? new Set();
+    let waiter: Waiter;
+    let stopListening: () => void;
+    this.#quietRounds = 0;
+    return new Promise<void>((resolve, reject) => {
+      waiter = { resolve, reject };
+      this.#waiters.set(key, waiters.add(waiter));
+      stopListening = onAbort(signal, () => reject(signal.reason as Error));
+      // The watch may have passed the job's deletion already.
+      this.#store.kv.range({ key, countOnly: true, signal }).then(({ count }) => count === 0 && resolve(), reject);
+    }).finally(() => {
+      stopListening();
+      waiters.delete(waiter);
+      if (waiters.size === 0) this.#waiters.delete(key);
+      if (this.#waiters.size === 0) this.#ended.abort();
+    });
+  }
+
+  async #follow(): Promise<void> {
+    const { signal } = this.#ended;
+    const round = async (): Promise<void> => {
+      // The revision comes first, so that the watch also covers the waiters that come during the reads.
+      const { revision } = await this.#store.kv.range({ key: this.#prefix, countOnly: true, signal });
+      await this.#reread();
+      if (!signal.aborted) await this.#watch(revision + 1);
+    };
+    while (!signal.aborted) await persist(this.#store, signal, round, (error) => isPassing(error) || isGap(error));
+  }
+
+  async #reread(): Promise<void> {
+    const keys = [...this.#waiters.keys()];
+    while (keys.length > 0) {
+      const some = keys.slice(-this.#readMax);
+      const read = this.#store.txn().do(...some.map((key) => op.range({ key, countOnly: true })));
+      try {
+        const { results } = await read.commit({ signal: this.#ended.signal });
+        for (const [at, result] of results.entries())
+          if (result.kind === 'range' && result.count === 0) this.#wake(some[at] as string);
+        keys.length -= some.length;
+      } catch (error) {
+        // The server may have lower limits than etcd's defaults.
+        if (!isTooLarge(error) || some.length === 1) throw error;
+        this.#readMax = some.length >> 1;
+      }
+    }
+  }
+
+  /** Watches until the next read is due. */
+  async #watch(startRevision: number): Promise<void> {
+    const ends = linked(this.#ended.signal);
+    const pauseMs = backoffMs(this.#quietRounds++, REREAD_MS, REREAD_MS_MAX);
+    const waitMs = Math.max(pauseMs, this.#waiters.size * REREAD_MS_PER_JOB);
+    const stopTimer = this.#store.clock.after(waitMs, () => ends.abort());
+    try {
+      const deletions = this.#store.watch({ prefix: this.#prefix, startRevision, noPut: true, signal: ends.signal });
+      for await (const { keyValue } of deletions) this.#wake(textOf(keyValue.key));
+    } finally {
+      stopTimer();
+      ends.end();
+    }
+  }
+
+  #wake(key: string): void {
+    for (const { resolve } of this.#waiters.get(key) ?? []) resolve();
+  }
+}
