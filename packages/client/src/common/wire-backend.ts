@@ -31,6 +31,7 @@ import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
+const MAINTENANCE = SERVICES['etcdserverpb.Maintenance'];
 
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
   /** @internal */
@@ -74,6 +75,12 @@ export class WireBackend implements Backend {
 
   random(): number {
     return Math.random();
+  }
+
+  /** @internal */
+  async quotaShare(options: CallOptions): Promise<number> {
+    const { dbSizeInUse, dbSizeQuota } = await this.#wire.call(MAINTENANCE.Status, {}, options);
+    return dbSizeQuota > 0 ? dbSizeInUse / dbSizeQuota : 0;
   }
 
   async range(request: MessageInit<RangeRequest>, options: CallOptions): Promise<RangeResult> {

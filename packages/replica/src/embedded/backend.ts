@@ -120,6 +120,12 @@ export class MemberBackend implements Backend {
     this.#closed.abort(STORE_CLOSED);
   }
 
+  /** @internal */
+  async quotaShare(): Promise<number> {
+    const { bytesUsed, bytesMax } = this.#door.quota();
+    return bytesMax > 0 ? bytesUsed / bytesMax : 0;
+  }
+
   async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {
     const at = toKey('key', key);
     const { revision, consistency = 'linearizable' } = options;

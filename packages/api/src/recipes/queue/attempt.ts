@@ -103,6 +103,7 @@ export class Attempt<Type> {
     const done = ({ effects, result }: Returned): Promise<boolean> => {
       const { claim } = this;
       const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
+      if (kept !== undefined) queue.eviction.add(kept.length);
       if (effects.isEmpty) return finish({ claim, job, kept }).then(() => true);
       // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
       return claims
@@ -214,7 +215,8 @@ export class Attempt<Type> {
     const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     if (!(await claims.record(claim, job, outcome))) return;
-    const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs };
+    const { group } = job;
+    const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs, ...(group && { group }) };
     const hook = store.running(tell(`onFailure of the queue ${queue.keys.name}`, () => onFailure?.(error, failed)));
     hooks.add(hook);
     void hook.then(() => hooks.delete(hook));

@@ -9,6 +9,7 @@ import { op } from '../../store/operations.js';
 import { firstOf } from '../results.js';
 import { Backlog } from './dispatch/backlog.js';
 import { byTurn, type Ranked } from './dispatch/ready-jobs.js';
+import { endedIdsOf, idsInLine } from './group-jobs.js';
 import {
   CRASHED,
   crashesOf,
@@ -163,14 +164,33 @@ export async function* jobsOf<Type>(
   keys: QueueKeys,
   states: readonly JobState[],
   call: CallOptions,
+  group?: string,
 ): AsyncGenerator<QueuedJob<Type>, void, undefined> {
   for (const state of states) {
-    const ids = await idsOf(store, keys, state, call);
+    const ids = await (group === undefined
+      ? idsOf(store, keys, state, call)
+      : idsOfGroup(store, keys, state, group, call));
     for (let from = 0; from < ids.length; from += READ_AHEAD) {
       const page = ids.slice(from, from + READ_AHEAD).map((id) => jobOf<Type>(store, keys, id, call));
-      for (const job of await Promise.all(page)) if (job?.state === state) yield job;
+      for (const job of await Promise.all(page))
+        if (job?.state === state && (group === undefined || job.group === group)) yield job;
     }
   }
+}
+
+/** Like idsOf(), for one group. The ids for `waiting` include the group's running and delayed jobs. */
+async function idsOfGroup(
+  store: BasicStore,
+  keys: QueueKeys,
+  state: JobState,
+  group: string,
+  call: CallOptions,
+): Promise<string[]> {
+  if (state === 'failed' || state === 'done') return await endedIdsOf(store, keys.of(HOMES[state], ''), group, call);
+  const ids = await idsInLine(store, keys.line(group), call);
+  if (state === 'waiting') return ids;
+  const inState = new Set(await idsOf(store, keys, state, call));
+  return ids.filter((id) => inState.has(id));
 }
 
 /** Returns the ids of all jobs in a state, in the order of a listing. */

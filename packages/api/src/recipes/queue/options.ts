@@ -6,6 +6,7 @@ import type { Memory } from '../../store/memory.js';
 import type { Codec, Schema } from '../codecs.js';
 import { standardSchema } from '../schemas.js';
 import type { Completion } from './completion.js';
+import type { Eviction } from './eviction.js';
 import { GROUP_LENGTH_MAX, isGroup, type QueueKeys } from './keys.js';
 
 export interface QueueOptions<Type, Input = Type> {
@@ -112,6 +113,8 @@ export interface FailedAttempt<Type> {
   readonly value: Type;
   /** Attempt number, starting at 1. */
   readonly attempt: number;
+  /** The job's group, if it has one. */
+  readonly group?: string;
   /** Pause before the next attempt in milliseconds, or undefined if this attempt was the last. */
   readonly retryAfterMs: number | undefined;
 }
@@ -149,6 +152,7 @@ export interface WorkedQueue<Type> {
   readonly codec: Codec<unknown, Type> | undefined;
   /** The leases of the `done` keys. */
   readonly memory: Memory;
+  readonly eviction: Eviction;
   readonly attempts: number;
   readonly timeoutMs: number | undefined;
   readonly retryAfterMs: number;

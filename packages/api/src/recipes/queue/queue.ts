@@ -24,6 +24,7 @@ import { commit } from '../reserve.js';
 import { type Addition, type AddResult, addGathered, addJob, isUnused, newToken, queueing } from './adding.js';
 import { addInBatches } from './batches.js';
 import { delaying, memoryOf } from './claims.js';
+import { Eviction } from './eviction.js';
 import {
   countsOf,
   errorOf,
@@ -38,6 +39,7 @@ import {
 import { jobIn, QueueKeys, unparsedJobIn } from './keys.js';
 import {
   ADD,
+  JOB,
   type JobHandler,
   type JobSettings,
   type JobWork,
@@ -60,6 +62,8 @@ import { work } from './worker.js';
 export interface FailedJob<Type> {
   readonly id: string;
   readonly value: Type;
+  /** The job's group, if it has one. */
+  readonly group?: string;
   /** Message of the last error. */
   readonly error: string;
 }
@@ -67,9 +71,12 @@ export interface FailedJob<Type> {
 export interface JobsOptions extends CallOptions {
   /** Default: all states but `done`, in the order running, waiting, delayed, failed. */
   readonly state?: JobState;
+  /** The group whose jobs are listed. Default: all jobs. */
+  readonly group?: string;
 }
 
-const JOBS: Table<JobsOptions> = { ...CALL, state: checks.oneOf<JobState>(...JOB_STATES, 'done') };
+const FAILED: Table<Omit<JobsOptions, 'state'>> = { ...CALL, group: JOB.group };
+const JOBS: Table<JobsOptions> = { ...FAILED, state: checks.oneOf<JobState>(...JOB_STATES, 'done') };
 
 const HOUR_MS = 3_600_000;
 /** Most calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
@@ -128,6 +135,7 @@ export class Queue<Type, Input = Type> {
       keys,
       codec,
       memory,
+      eviction: new Eviction(store, keys),
       attempts,
       timeoutMs,
       retryAfterMs,
@@ -220,20 +228,21 @@ export class Queue<Type, Input = Type> {
    * start, and the others oldest first. `deadlineMs` applies to each request.
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
-    const { state, ...call } = checks.optionsOf('jobs', options, JOBS);
-    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], call);
+    const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS);
+    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], call, group);
   }
 
-  /** Returns the jobs that failed on every attempt. */
-  async failed(options?: CallOptions): Promise<readonly FailedJob<Input>[]> {
-    const call = checks.optionsOf('failed', options, CALL);
+  /** Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after another. */
+  async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Input>[]> {
+    const { group, ...call } = checks.optionsOf('failed', options, FAILED);
     const prefix = this.#keys.of('failed', '');
     const { keyValues } = await this.#store.kv.range({ prefix, ...call });
-    return keyValues.flatMap(({ key, value }) => {
+    const oldestFirst = keyValues.toSorted((one, other) => one.createRevision - other.createRevision);
+    return oldestFirst.flatMap(({ key, value }) => {
       const job = jobIn(value);
-      return job
-        ? [{ id: textOf(key).slice(prefix.length), value: job.value as Input, error: errorOf(job) ?? '' }]
-        : [];
+      if (job === undefined || (group !== undefined && job.group !== group)) return [];
+      const id = textOf(key).slice(prefix.length);
+      return { id, value: job.value as Input, error: errorOf(job) ?? '', ...(job.group && { group: job.group }) };
     });
   }
 

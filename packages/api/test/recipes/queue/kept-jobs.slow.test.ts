@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { op, Store } from '@quorate/api';
 import { testStore } from '@quorate/replica/test-store';
+import { waitUntil } from '@quorate/testkit';
 import { openMember } from '../../stores.js';
 
 test('finished() waits through retries for a result or a failure, and a result expires', async () => {
@@ -101,4 +102,42 @@ test('finished() does not rely on a watch that stays silent, and a completion is
     .then((job) => ends.push(job?.state, job?.result));
   await store.clock.advance(4_000);
   assert.deepEqual(ends, ['done', undefined]);
+});
+
+test('the waiters of a queue share their requests, which end with the last waiter', async (t) => {
+  await using store = testStore();
+  const jobs = await store.queue('q').addMany(Array.from({ length: 300 }, (_, value) => ({ value })));
+  const waiter = store.another();
+  const ends = Promise.all(jobs.map(({ id }) => waiter.queue('q').finished(id)));
+  await store.clock.advance(100);
+  const mocks = (['range', 'txn', 'watch'] as const).map((name) => t.mock.method(Store.backendOf(waiter), name).mock);
+  const requestsInMinute = async (): Promise<number> => {
+    for (const mock of mocks) mock.resetCalls();
+    await store.clock.advance(60_000);
+    return mocks.reduce((sum, mock) => sum + mock.callCount(), 0);
+  };
+  assert.ok((await requestsInMinute()) < 60);
+  void store.queue('q', { keepDoneMs: 60_000 }).work(({ value }) => value);
+  assert.deepEqual(
+    (await ends).map((job) => job?.result),
+    [...jobs.keys()],
+  );
+  assert.equal(await requestsInMinute(), 0);
+});
+
+test('near the quota, the oldest results make room for new jobs', async (t) => {
+  const warnings = t.mock.method(process, 'emitWarning', () => {}).mock;
+  const opened = await openMember('plain', { quotaBytes: 8 * 2 ** 20 });
+  t.after(() => opened.close());
+  const queue = opened.store.queue('q', { keepDoneMs: 3_600_000 });
+  void queue.work(() => 'x'.repeat(40_000));
+  for (let at = 0; at < 300; at += 1) {
+    // The store may refuse writes until it has compacted the deleted results.
+    await waitUntil(() => queue.add(0, { id: `${at}` }).then(Boolean, () => false), 'the store takes a job');
+    await queue.finished(`${at}`);
+    if (at === 99) assert.equal((await queue.counts()).done, 100);
+  }
+  assert.deepEqual([await queue.get('0'), await queue.get('9')], [undefined, undefined]);
+  assert.ok(((await queue.counts()).done ?? 0) >= 16);
+  assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('deletes its oldest results early')));
 });

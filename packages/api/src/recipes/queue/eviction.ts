@@ -1,0 +1,119 @@
+/**
+ * Deletes a queue's oldest results while the store is nearly full, so that they never take the room of new jobs and other keys.
+ *
+ * A deleted result stays in the history until a compaction, so the store's size does not show when enough have gone. Instead, two old
+ * results go for each new one. A store that has filled up anyway takes no job and so gets no result: there, a timer goes on deleting.
+ */
+import { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { isPassing, warn } from '../retry.js';
+import { SORT_DEADLINE_MS } from './dispatch/pages.js';
+import { type QueueKeys, RESULTS } from './keys.js';
+
+/** Share of the quota above which results go. */
+const NEARLY_FULL = 0.8;
+/** Share of the quota above which a store that was full still refuses writes, and the share of the results that then go in each pause. */
+const STILL_FULL = 0.9;
+const STILL_FULL_SHARE = 1 / 8;
+/** Pause in milliseconds between two checks of a nearly full store. It leaves time for a compaction. */
+const PAUSE_MS = 1_000;
+/** Bytes of new results after which the store's size is read again. */
+const CHECK_BYTES = 128 * 1024;
+/** Number of the newest results that always stay, because their waiters may be about to read them. */
+const SPARED = 16;
+/** Smallest share of the results that go at a time, because the store visits all results to find the oldest. */
+const EVICTED_SHARE = 1 / 32;
+const EVICTED_MAX = 50_000;
+/** Most deletions in one transaction. etcd allows 128 operations. */
+const BATCH_MAX = 100;
+/** Shortest time in milliseconds between two warnings. */
+const WARNING_MS = 60_000;
+
+export class Eviction {
+  readonly #store: BasicStore;
+  readonly #keys: QueueKeys;
+  /** Bytes of results since the last check. The first result causes a check, because a process may live for only a few jobs. */
+  #bytes = CHECK_BYTES;
+  /** Number of results to delete if the store is nearly full. Negative while an earlier eviction covers the new results. */
+  #owed = 0;
+  #isChecking = false;
+  #isTimerSet = false;
+  #nextWarningMs = Number.NEGATIVE_INFINITY;
+
+  constructor(store: BasicStore, keys: QueueKeys) {
+    this.#store = store;
+    this.#keys = keys;
+  }
+
+  /** Reports a new result of this size, and makes room in the background. */
+  add(bytes: number): void {
+    this.#bytes += bytes;
+    this.#owed += 2;
+    if (this.#bytes >= CHECK_BYTES && this.#owed > 0) this.#begin(NEARLY_FULL, EVICTED_SHARE);
+  }
+
+  #checkLater(): void {
+    if (this.#isTimerSet) return;
+    this.#isTimerSet = true;
+    const check = (): void => {
+      this.#isTimerSet = false;
+      if (this.#isChecking) this.#checkLater();
+      else this.#begin(STILL_FULL, STILL_FULL_SHARE);
+    };
+    this.#store.clock.after(PAUSE_MS, check, true);
+  }
+
+  #begin(threshold: number, evictedShare: number): void {
+    if (this.#isChecking || this.#store.closing.aborted) return;
+    this.#isChecking = true;
+    void this.#check(threshold, evictedShare)
+      .catch((error: unknown) => {
+        if (!isPassing(error) && !this.#store.closing.aborted) this.#warn('cannot delete its oldest results', error);
+      })
+      .finally(() => (this.#isChecking = false));
+  }
+
+  async #check(threshold: number, evictedShare: number): Promise<void> {
+    const [store, prefix] = [this.#store, this.#keys.of(RESULTS, '')];
+    const signal = store.closing;
+    this.#bytes = 0;
+    // etcd may report its size only to root.
+    const share = await BasicStore.backendOf(store)
+      .quotaShare?.({ signal })
+      .catch(() => 0);
+    if (share === undefined || share < NEARLY_FULL) {
+      this.#owed = 0;
+      return;
+    }
+    const { count } = await store.kv.range({ prefix, countOnly: true, signal });
+    const limit = Math.floor(
+      Math.min(Math.max(this.#owed, count * evictedShare, 1), (count - SPARED) / 2, EVICTED_MAX),
+    );
+    if (limit <= 0) return;
+    this.#checkLater();
+    if (share < threshold) return;
+    this.#owed = Math.min(0, this.#owed - limit);
+    const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;
+    const { keyValues } = await store.kv.range({ ...oldest, signal, deadlineMs: SORT_DEADLINE_MS });
+    this.#warn(
+      'deletes its oldest results early',
+      `the store has used ${Math.round(100 * share)} % of its quota; lower keepDoneMs, or raise the quota`,
+    );
+    // A later job with the same id may have replaced a result meanwhile.
+    const deletions = keyValues.map(({ key, modRevision }) =>
+      op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),
+    );
+    for (let from = 0; from < deletions.length; from += BATCH_MAX)
+      await store
+        .txn()
+        .do(...deletions.slice(from, from + BATCH_MAX))
+        .commit({ signal });
+  }
+
+  #warn(what: string, reason: unknown): void {
+    const nowMs = this.#store.clock.nowMs();
+    if (nowMs < this.#nextWarningMs) return;
+    this.#nextWarningMs = nowMs + WARNING_MS;
+    warn(`the queue ${this.#keys.name} ${what}`, reason);
+  }
+}

@@ -1,0 +1,33 @@
+/** Finds the jobs of one group. */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { unparsedJobIn } from './keys.js';
+
+/** Number of stored jobs in one request. */
+const PAGE_KEYS = 100;
+
+/** Returns the ids of a group's running, waiting and delayed jobs, in the order of their turns. */
+export async function idsInLine(store: BasicStore, line: string, call: CallOptions): Promise<string[]> {
+  const places = [];
+  for await (const { key, value, modRevision } of store.kv.scan({ prefix: line, ...call })) {
+    const [id, text] = [textOf(key).slice(line.length), textOf(value)];
+    places.push(id === '' ? { id: text, modRevision: 0, sequence: 0 } : { id, modRevision, sequence: Number(text) });
+  }
+  return places
+    .toSorted((one, other) => one.modRevision - other.modRevision || one.sequence - other.sequence)
+    .map(({ id }) => id);
+}
+
+/** Returns the ids of a group's jobs below `prefix`, oldest first. A job that has ended is in no line, so all jobs there are read. */
+export async function endedIdsOf(
+  store: BasicStore,
+  prefix: string,
+  group: string,
+  call: CallOptions,
+): Promise<string[]> {
+  const jobs = [];
+  for await (const { key, value, createRevision } of store.kv.scan({ prefix, pageKeys: PAGE_KEYS, ...call }))
+    if (unparsedJobIn(value)?.group === group) jobs.push({ id: textOf(key).slice(prefix.length), createRevision });
+  return jobs.toSorted((one, other) => one.createRevision - other.createRevision).map(({ id }) => id);
+}
