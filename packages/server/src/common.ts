@@ -3,6 +3,7 @@
 export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
+export { changeInOrder, inLineOrder, lineOf, sequenceOf, WrittenPlaces } from './common/group-order.js';
 export { memberIdText } from './common/member-id.js';
 export { AHEAD_MS_MAX, momentAt } from './common/moments.js';
 export { printable } from './common/printable.js';

@@ -1,5 +1,6 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
+import { inLineOrder, lineOf, WrittenPlaces } from '@quorate/server/common';
 
 /** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
 const KEYS_MAX = 100;
@@ -16,6 +17,8 @@ export interface KeyToWrite {
   readonly ttlMs?: number;
   /** Id of the key's lease. The id must be preserved, because locks use it in their key names. */
   readonly lease?: bigint;
+  /** Revision at the source, which orders the jobs of a queue's group. */
+  readonly modRevision?: number;
 }
 
 export class Batches {
@@ -23,6 +26,8 @@ export class Batches {
   readonly #sent = new Set<Promise<void>>();
   /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
   readonly #keys = new Set<string>();
+  /** The keys of queues' groups, which are written last and in order. */
+  readonly #ofLines = new Map<string, KeyToWrite>();
   #waiting: KeyToWrite[] = [];
   #bytes = 0;
   #count = 0;
@@ -33,13 +38,15 @@ export class Batches {
   }
 
   async add(entry: KeyToWrite): Promise<void> {
-    const { key, value } = entry;
-    const id = key.toString('latin1');
+    const id = entry.key.toString('latin1');
+    if (lineOf(id) !== undefined) {
+      this.#ofLines.set(id, entry);
+      return;
+    }
     if (this.#keys.has(id)) await this.#all();
     this.#keys.add(id);
-    this.#waiting.push(entry);
-    this.#bytes += key.length + value.length;
-    if (this.#waiting.length < KEYS_MAX && this.#bytes < BYTES_MAX) return;
+    this.#push(entry);
+    if (!this.#isFull) return;
     this.#send();
     if (this.#sent.size >= AT_ONCE_MAX) await Promise.race(this.#sent);
     if (this.#problem !== undefined) throw this.#problem.error;
@@ -48,7 +55,26 @@ export class Batches {
   /** Resolves with the number of keys when all are written. */
   async end(): Promise<number> {
     await this.#all();
+    const places = new WrittenPlaces();
+    for (const entry of inLineOrder([...this.#ofLines.values()], (one) => one)) {
+      if (this.#isFull || places.wouldOvertake(entry)) {
+        await this.#all();
+        places.clear();
+      }
+      places.add(entry);
+      this.#push(entry);
+    }
+    await this.#all();
     return this.#count;
+  }
+
+  get #isFull(): boolean {
+    return this.#waiting.length >= KEYS_MAX || this.#bytes >= BYTES_MAX;
+  }
+
+  #push(entry: KeyToWrite): void {
+    this.#waiting.push(entry);
+    this.#bytes += entry.key.length + entry.value.length;
   }
 
   async #all(): Promise<void> {

@@ -2,6 +2,7 @@
  * Reads the input of `quorate import`: a sequence of JSON values, each of which may span lines. Their fields tell the formats apart:
  *
  * - `quorate export`: one object for each key, with text in `key` and `value`, or bytes in `keyBase64` and `valueBase64`.
+ *   A job's place in its group also has `order`. Without that field, the producers' clocks order the group.
  * - `etcdctl get -w json`: an object with `header` and `kvs`. An entry has revisions, and its key and value are base64.
  * - `consul kv export` and Consul's HTTP API: an array. An entry has `flags`, and its value is base64.
  *
@@ -165,7 +166,8 @@ function entryOf(fields: Fields, place: string, omissions: Omissions): KeyToWrit
     entry = { key: own('key'), value: own('value'), ...expiryOf(fields, place) };
   }
   if (entry.key.length === 0) throw wrong(place, 'has an empty key');
-  if (holder === undefined) return entry;
+  const modRevision = Number(fields['order'] ?? fields['mod_revision']);
+  if (holder === undefined) return modRevision > 0 ? { ...entry, modRevision } : entry;
   omissions.leased += 1;
   return undefined;
 }

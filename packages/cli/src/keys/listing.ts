@@ -2,7 +2,7 @@
 
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { printable } from '@quorate/server/common';
+import { printable, sequenceOf } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';
@@ -77,9 +77,9 @@ export async function exportKeys(io: CliIo, prefix: string, options: ListOptions
     const found = store.kv.scan(selection);
     const count = await withProgress(io, { label: 'exporting', unit: 'keys' }, async (progress) => {
       if (progress.isShown) progress.set(0, (await store.kv.range({ ...selection, countOnly: true })).count);
-      return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease }) => {
+      return await printLines(io, withExpiry(store, found, omitted), ({ key, value, ttlMs, lease, modRevision }) => {
         progress.add(1);
-        return JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString() });
+        return JSON.stringify({ ...pair(key, value), ttlMs, lease: lease?.toString(), order: modRevision });
       });
     });
     io.err(`exported ${count} keys\n`);
@@ -108,9 +108,9 @@ async function* withExpiry(
         ids.map(async (id) => [id, await store.client.call(LeaseTimeToLive, { ID: id, ofKey: true })] as const),
       ),
     );
-    return keyValues.flatMap(({ key, value, lease }): KeyToWrite | [] => {
+    return keyValues.flatMap(({ key, value, lease, modRevision }): KeyToWrite | [] => {
       const time = times.get(lease);
-      if (time === undefined) return { key, value };
+      if (time === undefined) return { key, value, ...(sequenceOf({ key, value }) !== 0 && { modRevision }) };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
       const seconds = Math.min(time.TTL + 1, time.grantedTTL);
       // An import grants each lease that it finds, and granted leases are limited to a million. A key's own lease needs no id.

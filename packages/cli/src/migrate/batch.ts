@@ -6,7 +6,7 @@
  * the same revision in the source.
  */
 import { ClientError, type Operation } from '@quorate/client';
-import { printable } from '@quorate/server/common';
+import { printable, WrittenPlaces } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
 import type { MigrationTarget } from './target.js';
 
@@ -37,6 +37,7 @@ export interface CopiedChange {
 export class CopyBatch {
   readonly #target: MigrationTarget;
   readonly #keys = new Set<string>();
+  readonly #places = new WrittenPlaces();
   #operations: Operation[] = [];
   #bytes = 0;
   /** Source revision of the last change. */
@@ -59,7 +60,9 @@ export class CopyBatch {
   async add({ key, operation, bytes, revision, isOrdered }: CopiedChange): Promise<void> {
     const name = key.toString('latin1');
     const isFull = this.#operations.length >= OPERATIONS_MAX || this.#bytes + bytes > BYTES_MAX;
-    const isApart = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;
+    const value = operation.requestPut?.value;
+    const wouldOvertake = value !== undefined && this.#places.wouldOvertake({ key: name, value });
+    const isApart = wouldOvertake || ((isOrdered || this.#isOrdered) && revision !== this.#lastRevision);
     const isAlone = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARK_BYTES_MAX;
     if (!this.isEmpty && (isAlone || isFull || isApart || this.#keys.has(name))) await this.flush();
     if (isAlone && operation.requestPut !== undefined) {
@@ -69,6 +72,7 @@ export class CopyBatch {
       return;
     }
     this.#keys.add(name);
+    if (value !== undefined) this.#places.add({ key: name, value });
     this.#operations.push(operation);
     this.#bytes += bytes;
     this.#lastRevision = revision;
@@ -85,6 +89,7 @@ export class CopyBatch {
     await this.#target.apply(this.#operations, this.#revision);
     this.#operations = [];
     this.#keys.clear();
+    this.#places.clear();
     this.#bytes = 0;
     this.#isOrdered = false;
   }

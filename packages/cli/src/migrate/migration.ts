@@ -18,6 +18,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
+import { lineOf, sequenceOf } from '@quorate/server/common';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
 import { MigrationFailure } from './failure.js';
@@ -175,11 +176,11 @@ export class Migration {
       left: leased.length + others.length,
     };
     for (const part of parts(leased)) {
-      await this.#copyPart(batch, part, revision);
+      await this.#copyPart(batch, await this.#values(part, revision));
       await this.#paced(pace, part.length);
     }
     for (const part of parts(others)) {
-      await this.#copyPart(batch, part, revision);
+      await this.#copyPart(batch, (await this.#values(part, revision)).toSorted(byChange));
       // Mark the copy as complete only up to the revision before this group's last one. The next group (`part`) may hold more keys of that
       // last revision.
       batch.complete((part.at(-1)?.modRevision ?? 1) - 1);
@@ -191,9 +192,8 @@ export class Migration {
     this.#mustCompare = false;
   }
 
-  async #copyPart(batch: CopyBatch, part: readonly SourceKey[], revision: number): Promise<void> {
-    for (const keyValue of await this.#values(part, revision))
-      await this.#put(batch, keyValue, keyValue.createRevision);
+  async #copyPart(batch: CopyBatch, keyValues: readonly KeyValue[]): Promise<void> {
+    for (const keyValue of keyValues) await this.#put(batch, keyValue, keyValue.createRevision);
     await batch.flush();
   }
 
@@ -241,13 +241,18 @@ export class Migration {
   async #values(part: readonly SourceKey[], revision: number): Promise<KeyValue[]> {
     const { source } = this.#options;
     const gets = part.map(({ name }) => op.range({ key: Buffer.from(name, 'latin1'), revision }));
-    const { results } = await persistently(() =>
-      source.kv
-        .txn()
-        .do(...gets)
-        .commit(),
-    );
-    return results.flatMap((result) => (result.kind === 'range' ? result.keyValues : []));
+    const keyValues: KeyValue[] = [];
+    while (gets.length > 0) {
+      const some = gets.splice(0, VALUES_AT_ONCE);
+      const { results } = await persistently(() =>
+        source.kv
+          .txn()
+          .do(...some)
+          .commit(),
+      );
+      keyValues.push(...results.flatMap((result) => (result.kind === 'range' ? result.keyValues : [])));
+    }
+    return keyValues;
   }
 
   /** Makes sure that all later writes to the target get a revision above `revision`. */
@@ -317,7 +322,7 @@ export class Migration {
 
   /** Applies a batch of watch events, up to and including revision `end`. */
   async #apply(batch: CopyBatch, { events, revision }: WatchBatch, end: number = Infinity): Promise<void> {
-    for (const event of events) {
+    for (const event of events.toSorted((one, other) => byChange(one.keyValue, other.keyValue))) {
       const { modRevision } = event.keyValue;
       if (modRevision > end) break;
       batch.complete(modRevision - 1);
@@ -386,8 +391,23 @@ interface Pace {
   left: number;
 }
 
+/** The changes of one revision may take several transactions, so the places of a queue's group must come in the group's order. */
+function byChange(one: KeyValue, other: KeyValue): number {
+  return one.modRevision - other.modRevision || sequenceOf(one) - sequenceOf(other);
+}
+
+/** A part does not end among the places that a group got in one revision, because only their values put them in order. */
 function* parts(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
-  for (let at = 0; at < listed.length; at += VALUES_AT_ONCE) yield listed.slice(at, at + VALUES_AT_ONCE);
+  let part: SourceKey[] = [];
+  for (const key of listed) {
+    const isTied = key.modRevision === part.at(-1)?.modRevision && lineOf(key.name) !== undefined;
+    if (part.length >= VALUES_AT_ONCE && !isTied) {
+      yield part;
+      part = [];
+    }
+    part.push(key);
+  }
+  if (part.length > 0) yield part;
 }
 
 function isRestart({ etcdName }: ClientError): boolean {

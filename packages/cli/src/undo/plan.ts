@@ -4,7 +4,7 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { dueMsOf, isBelowRecipes, reasonToLeave } from '@quorate/server/common';
+import { dueMsOf, inLineOrder, isBelowRecipes, lineOf, reasonToLeave, WrittenPlaces } from '@quorate/server/common';
 
 /** A key in one of the two states. */
 export interface Stored {
@@ -48,12 +48,6 @@ export const SHOWN_BYTES = 160;
 /** Fixed bytes of a packed difference: kind u8 | revision f64 | dueMs f64 | key, value and present value, each after its length u32. */
 const HEAD_BYTES = 29;
 const NOTHING = Buffer.alloc(0);
-/**
- * The folder of a queue's groups. Its keys are written last, because a dispatcher deletes those whose jobs are missing. Their revisions give
- * a group its order, so they come in their old order, after the keys that end in a slash and name each group's first job.
- */
-const GROUPS = Buffer.from('/.queue/groups/');
-const SLASH = 0x2f;
 
 export function isWrite({ kind }: UndoWrite): boolean {
   return kind !== 'leased' && kind !== 'recipe';
@@ -64,27 +58,29 @@ export class UndoPlan {
   /** Whether the batches must be written one after another. */
   isOrdered = false;
   readonly #packed: Buffer[] = [];
+  readonly #places = new WrittenPlaces();
   #open: UndoWrite[] = [];
   #openBytes = 0;
 
   /** Compares two states. `compared` is called for each key. */
   static async of(past: OrderedKeys, present: OrderedKeys, scope: UndoScope, compared: () => void): Promise<UndoPlan> {
     const plan = new UndoPlan();
-    const ofGroups: { readonly difference: UndoWrite; readonly rank: number }[] = [];
+    // The keys of queues' groups are written last, because a dispatcher deletes those whose jobs are missing.
+    const ofGroups: { readonly difference: UndoWrite; readonly modRevision: number }[] = [];
     const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
     let [then, now] = [await next(thens), await next(nows)];
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
-      if (difference?.kind === 'create' && difference.key.includes(GROUPS))
-        ofGroups.push({ difference, rank: difference.key.at(-1) === SLASH ? 0 : (then as Stored).modRevision });
+      if (difference?.kind === 'create' && lineOf(difference.key) !== undefined)
+        ofGroups.push({ difference, modRevision: (then as Stored).modRevision });
       else if (difference !== undefined) plan.#add(difference);
       compared();
       if (order <= 0) then = await next(thens);
       if (order >= 0) now = await next(nows);
     }
-    ofGroups.sort((one, other) => one.rank - other.rank || one.difference.value.compare(other.difference.value));
-    for (const { difference } of ofGroups) plan.#add(difference);
+    const ordered = inLineOrder(ofGroups, ({ difference, modRevision }) => ({ ...difference, modRevision }));
+    for (const { difference } of ordered) plan.#add(difference);
     plan.isOrdered ||= ofGroups.length > 0;
     plan.#pack();
     return plan;
@@ -95,7 +91,7 @@ export class UndoPlan {
     return this.counts.create + this.counts.change + this.counts.delete;
   }
 
-  /** The differences in ascending order of keys, except for GROUPS, in batches that each fit into a transaction. */
+  /** The differences in ascending order of keys, except for those of groups, in batches that each fit into a transaction. */
   *batches(): Generator<readonly UndoWrite[], undefined> {
     for (const packed of this.#packed) yield unpack(packed);
   }
@@ -107,7 +103,9 @@ export class UndoPlan {
   #add(difference: UndoWrite): void {
     const { kind, key, value, present } = difference;
     const bytes = HEAD_BYTES + key.length + value.length + present.length;
-    if (this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX) this.#pack();
+    const isFull = this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX;
+    if (isFull || this.#places.wouldOvertake(difference)) this.#pack();
+    this.#places.add(difference);
     this.counts[kind] += 1;
     this.isOrdered ||= difference.dueMs > 0;
     this.#open.push(difference);
@@ -127,6 +125,7 @@ export class UndoPlan {
       }
     }
     this.#packed.push(packed);
+    this.#places.clear();
     this.#open = [];
     this.#openBytes = 0;
   }

@@ -321,3 +321,29 @@ test('a value that the target refuses for its size fails the migration with its 
     await assert.rejects(batch.add(change), { name: 'MigrationFailure', message });
   }
 });
+
+test("a queue's group keeps its order, in the copy and in later changes", async (t) => {
+  const { source, target, migrate } = await pair(t);
+  const ids = Array.from({ length: 360 }, (_, at) => `q/.queue/groups/g/${999 - at}`);
+  // Each producer's clock is behind that of the one before.
+  const add = async (first: number): Promise<void> => {
+    for (const from of [first, first + 90]) {
+      const puts = ids.slice(from, from + 90).map((key, at) => op.put(key, String(1_000 - from + at)));
+      await source.kv
+        .txn()
+        .do(...puts.toReversed())
+        .commit();
+    }
+  };
+  await add(0);
+  const cutOver = new AbortController();
+  let adding: Promise<void> | undefined;
+  const onProgress = (): void => void (adding ??= add(180).finally(() => cutOver.abort()));
+  await migrate({ untilSynced: false, cutOver: cutOver.signal, onProgress });
+  await adding;
+  const places = await queue(target, 'q/');
+  const line = places.toSorted(
+    (one, other) => one.modRevision - other.modRevision || Number(one.value) - Number(other.value),
+  );
+  assert.deepEqual(names(line), ids);
+});

@@ -143,3 +143,20 @@ test('the jobs of a deleted queue come back with the rest of their delays', asyn
     await store.kv.deleteRange({ prefix: 'q/' });
   }
 });
+
+test('the groups of a deleted queue come back in their order, whatever the clocks of their producers', async (t) => {
+  const { page, store } = await started(t, {});
+  const queue = store.queue('q');
+  const ids = Array.from({ length: 400 }, (_, at) => String(999 - at));
+  for (const group of 'gh') await queue.addMany(ids.map((id) => ({ id: group + id, value: id, group })));
+  const { revision } = await store.kv.put(`q/.queue/groups/h/h${ids.at(-1)}`, '1');
+  const seenRevision = (await store.kv.deleteRange({ prefix: 'q/' })).revision;
+  const request = { prefix: 'q/', revision, seenRevision };
+  const { steps } = await page.call('keys/restore-preview', request);
+  assert.equal((await restore(page, request)).length, steps);
+  for (const group of 'gh') {
+    const values = [];
+    for await (const { value } of queue.jobs({ group })) values.push(value);
+    assert.deepEqual(values, ids);
+  }
+});

@@ -5,6 +5,7 @@
  * budget would destroy the values of the later steps. The last step may do so, because nothing is read after it.
  */
 import type { Difference } from '@quorate/store/browse/changes';
+import { WrittenPlaces } from '../../common/group-order.js';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { KEYS_MAX } from './arguments.js';
@@ -17,6 +18,7 @@ const CHANGE_BYTES_MAX = 192;
 export class RestoreSteps {
   /** Number of steps that have begun. */
   count = 0;
+  readonly #places = new WrittenPlaces();
   #keys = 0;
   #bytes = 0;
   /** Bytes that all changes add to the history, and the part of the steps before the last. */
@@ -26,12 +28,15 @@ export class RestoreSteps {
   /** Adds a change from `left` to `right`, to the last step if it fits. */
   add({ key, left, right }: Difference): void {
     const bytes = 2 * key.length + (right?.value.length ?? 0);
-    if (this.count === 0 || this.#keys === KEYS_MAX || this.#bytes + bytes > STEP_BYTES_MAX) {
+    const isApart = right !== undefined && this.#places.wouldOvertake(right);
+    if (this.count === 0 || isApart || this.#keys === KEYS_MAX || this.#bytes + bytes > STEP_BYTES_MAX) {
       this.count += 1;
+      this.#places.clear();
       this.#keys = 0;
       this.#bytes = 0;
       this.#earlierGrowthBytes = this.#growthBytes;
     }
+    if (right !== undefined) this.#places.add(right);
     this.#keys += 1;
     this.#bytes += bytes;
     // A deleted key that comes back replaces nothing.

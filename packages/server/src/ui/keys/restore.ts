@@ -15,6 +15,7 @@ import { checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';
 import { browse, readable, WORK_MAX } from './browsing.js';
+import { inRestoreOrder } from './restore-order.js';
 import { RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, isAt, transact } from './writes.js';
@@ -56,7 +57,8 @@ function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boole
 /** In each difference, `left` is the state that the visitor saw, and `right` the state to put back. */
 function visit(view: BrowseView, restore: Restore, first: Key, visitor: DifferenceVisitor): Sliced<Key | undefined> {
   const sides = { right: readable(view, restore.revision), left: readable(view, restore.seenRevision) };
-  return visitDifferences(view, { ...sides, intervals: intervalsOf(restore), from: first }, visitor);
+  const query = { ...sides, intervals: intervalsOf(restore) };
+  return inRestoreOrder((key, inner) => visitDifferences(view, { ...query, from: key }, inner), first, visitor);
 }
 
 /** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. `seen` makes it a preview. */

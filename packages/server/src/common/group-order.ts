@@ -1,0 +1,79 @@
+/**
+ * Keeps the order of a queue's groups when keys are copied, or many jobs are changed.
+ *
+ * A group's *line* is a folder with a key for each job's *place*. The folder's own key names the job that has the turn. Revisions order the
+ * places, and values order those of one revision. A copy gets new revisions, so it must write the places in their old order.
+ */
+
+const GROUPS = '/.queue/groups/';
+/** Most digits of a place's value. */
+const DIGITS_MAX = 20;
+
+/** A key that is copied. As text, `key` has one character for each byte. */
+export interface CopiedKey {
+  readonly key: Buffer | string;
+  readonly value: Uint8Array;
+  /** The key's revision at the source, if known. */
+  readonly modRevision?: number | undefined;
+}
+
+/** Returns the line to which a key belongs, if any. */
+export function lineOf(key: Buffer | string): string | undefined {
+  const at = key.indexOf(GROUPS);
+  const end = at === -1 ? 0 : key.indexOf('/', at + GROUPS.length) + 1;
+  if (end === 0) return undefined;
+  return typeof key === 'string' ? key.slice(0, end) : key.toString('latin1', 0, end);
+}
+
+/** Returns the number that orders the places of one revision, or 0 if the key is no place. */
+export function sequenceOf({ key, value }: CopiedKey): number {
+  const isPlace = value.length <= DIGITS_MAX && (lineOf(key) ?? key).length < key.length;
+  return (isPlace && Number(String.fromCharCode(...value))) || 0;
+}
+
+/** Sorts keys of lines into the order in which a copy writes them: the turns, and then the places. */
+export function inLineOrder<Item>(items: readonly Item[], keyOf: (item: Item) => CopiedKey | undefined): Item[] {
+  return items
+    .map((item) => {
+      const copied = keyOf(item);
+      const sequence = copied === undefined ? 0 : sequenceOf(copied);
+      return { item, sequence, revision: sequence === 0 ? 0 : (copied?.modRevision ?? 0) };
+    })
+    .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence)
+    .map(({ item }) => item);
+}
+
+/** The places in one transaction. Their values come from the producers' clocks, so a later place may have a lower value. */
+export class WrittenPlaces {
+  readonly #lastSequences = new Map<string | undefined, number>();
+
+  /** Whether the key could overtake a place of this transaction, and so must begin the next one. */
+  wouldOvertake(copied: CopiedKey): boolean {
+    const sequence = sequenceOf(copied);
+    return sequence !== 0 && sequence <= (this.#lastSequences.get(lineOf(copied.key)) ?? 0);
+  }
+
+  add(copied: CopiedKey): void {
+    const sequence = sequenceOf(copied);
+    if (sequence !== 0) this.#lastSequences.set(lineOf(copied.key), sequence);
+  }
+
+  clear(): void {
+    this.#lastSequences.clear();
+  }
+}
+
+/** Changes all jobs at once, except that the jobs of one group follow each other. */
+export function changeInOrder<Job extends { readonly group?: string | undefined }>(
+  jobs: readonly Job[],
+  change: (job: Job) => Promise<boolean>,
+): Promise<boolean[]> {
+  const lasts = new Map<string | undefined, Promise<boolean>>();
+  return Promise.all(
+    jobs.map((job) => {
+      const changing = lasts.get(job.group)?.then(() => change(job)) ?? change(job);
+      if (job.group !== undefined) lasts.set(job.group, changing);
+      return changing;
+    }),
+  );
+}
