@@ -1,6 +1,6 @@
 /** The commands of `quorate queue` that change jobs or a whole queue. */
-import type { JobState, Queue } from '@quorate/client';
-import { printable } from '@quorate/server/common';
+import type { JobState, QueuedJob } from '@quorate/client';
+import { changeInOrder, printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';
@@ -18,7 +18,10 @@ export interface JobAddFlags extends ClientFlags {
 export interface ChosenJobs extends ClientFlags {
   /** The state of the jobs to change, or true for the only state to which the change applies. */
   readonly all?: JobState | true;
+  readonly group?: string;
 }
+
+type Chosen = Pick<QueuedJob<unknown>, 'id' | 'group'>;
 
 const CHANGES = {
   retry: { state: 'failed', done: 'retried' },
@@ -63,20 +66,28 @@ export async function changeJobs(
   given: readonly string[],
   options: ChosenJobs,
 ): Promise<void> {
-  const { all } = options;
+  const { all, group } = options;
   const { state, done } = CHANGES[change];
   if (given.length > 0 === (all !== undefined))
     throw new CliFailure(EXIT.usage, 'give either the ids of jobs, or --all');
+  if (group !== undefined && all === undefined)
+    throw new CliFailure(EXIT.usage, '--group goes with --all, not with ids');
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
     const queue = store.queue(name);
     const chosen = all === true ? state : all;
     const missing: string[] = [];
     let count = 0;
-    for await (const ids of groupsOf(queue, chosen, [...new Set(given)])) {
-      const results = await Promise.all(ids.map((id) => queue[change](id)));
+    // The listing skips a job that leaves the state before its turn. Given ids may share a group, so they count as one.
+    const jobs =
+      chosen === undefined
+        ? [...new Set(given)].map((id) => ({ id, group: '' }))
+        : queue.jobs({ state: chosen, ...(group !== undefined && { group }) });
+    const apply = ({ id }: Chosen): Promise<boolean> => queue[change](id);
+    for await (const batch of batchesOf(jobs)) {
+      const results = await (change === 'retry' ? changeInOrder(batch, apply) : Promise.all(batch.map(apply)));
       count += results.filter(Boolean).length;
-      missing.push(...ids.filter((_, index) => results[index] === false));
+      missing.push(...batch.filter((_, index) => results[index] === false).map(({ id }) => id));
     }
     print(io, options, { [done]: count }, `${done} ${count} ${count === 1 ? 'job' : 'jobs'}\n`);
     if (all !== undefined || missing.length === 0) return;
@@ -85,17 +96,10 @@ export async function changeJobs(
   });
 }
 
-/** Yields the given ids, or else those of the jobs in `state`. The listing skips a job that leaves the state before its turn. */
-async function* groupsOf(
-  queue: Queue<unknown>,
-  state: JobState | undefined,
-  given: readonly string[],
-): AsyncGenerator<readonly string[]> {
-  const group: string[] = [];
-  for await (const { id } of state === undefined ? given.map((one) => ({ id: one })) : queue.jobs({ state })) {
-    if (group.push(id) === CHANGED_MAX) yield group.splice(0);
-  }
-  yield group;
+async function* batchesOf(jobs: Iterable<Chosen> | AsyncIterable<Chosen>): AsyncGenerator<readonly Chosen[]> {
+  const batch: Chosen[] = [];
+  for await (const job of jobs) if (batch.push(job) === CHANGED_MAX) yield batch.splice(0);
+  yield batch;
 }
 
 export async function changeQueue(

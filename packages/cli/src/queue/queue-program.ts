@@ -5,7 +5,7 @@ import { type ClientFlags, clientCommand, examples, parseDuration } from '../con
 import type { ChosenJobs, JobAddFlags } from './changes.js';
 import type { JobsFlags } from './reports.js';
 
-const STATES = ['running', 'waiting', 'delayed', 'failed'] as const;
+const STATES = ['running', 'waiting', 'delayed', 'failed', 'done'] as const;
 
 export function addQueues(program: Command, io: CliIo): void {
   const queue = program.command('queue').description('Show and change job queues.');
@@ -32,11 +32,11 @@ function addReports(queue: Command, io: CliIo): void {
   const jobs = clientCommand(queue, 'jobs', 'List the jobs of a queue. With --json: one line for each job.')
     .argument('<queue>')
     .addOption(
-      new Option('--state <state>', 'only the jobs in this state; kept results are listed only with done').choices([
-        ...STATES,
-        'done',
-      ]),
+      new Option('--state <state>', 'only the jobs in this state; kept results are listed only with done').choices(
+        STATES,
+      ),
     )
+    .option('--group <name>', 'only the jobs of this group')
     .option('--limit <number>', 'most jobs to print; 0 for all', integerFrom(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   examples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
@@ -66,18 +66,29 @@ function addJobChanges(queue: Command, io: CliIo): void {
       .argument('<queue>')
       .argument('[id...]')
       .addOption(all)
+      .option('--group <name>', 'with --all: only the jobs of this group')
       .action(async (queueName: string, ids: readonly string[], options: ChosenJobs) =>
         (await import('./changes.js')).changeJobs(io, name, queueName, ids, options),
       );
-  const retry = choosing('retry', 'Queue failed jobs again.', new Option('--all', 'every failed job'));
-  examples(retry, 'quorate queue retry mail order-7', 'quorate queue retry mail --all');
+  const retry = choosing('retry', 'Queue failed jobs again.', new Option('--all', 'every failed job, oldest first'));
+  examples(
+    retry,
+    'quorate queue retry mail order-7',
+    'quorate queue retry mail --all',
+    'quorate queue retry webhooks --all --group shop-7',
+  );
   choosing('promote', 'Let delayed jobs start now.', new Option('--all', 'every delayed job'));
   const remove = choosing(
     'remove',
     'Delete jobs.',
     new Option('--all <state>', 'every job in this state').choices(STATES),
   );
-  examples(remove, 'quorate queue remove mail order-7 order-8', 'quorate queue remove mail --all failed');
+  examples(
+    remove,
+    'quorate queue remove mail order-7 order-8',
+    'quorate queue remove mail --all failed',
+    'quorate queue remove webhooks --all waiting --group shop-7',
+  );
 }
 
 function addQueueChanges(queue: Command, io: CliIo): void {

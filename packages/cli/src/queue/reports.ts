@@ -15,6 +15,7 @@ import type { ClientFlags } from '../connection/client-command.js';
 
 export interface JobsFlags extends ClientFlags {
   readonly state?: JobState;
+  readonly group?: string;
   readonly limit: number;
 }
 
@@ -53,13 +54,14 @@ export async function show(io: CliIo, name: string, options: ClientFlags): Promi
 }
 
 export async function jobs(io: CliIo, name: string, options: JobsFlags): Promise<void> {
-  const { state, limit, json } = options;
+  const { state, group, limit, json } = options;
+  const filter = { ...(state && { state }), ...(group !== undefined && { group }) };
   await withStore(io, options, async (store) => {
     await requireQueue(store, name);
     const head = ['ID', 'STATE', 'ADDED', 'PRIORITY', 'FAILURES', 'VALUE', 'ERROR'];
     const rows: Row[] = [];
     let count = 0;
-    for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(state === undefined ? {} : { state }))) {
+    for await (const job of whileOutputIsOpen(io, store.queue(name).jobs(filter))) {
       if (count === limit && limit > 0) {
         io.err(`these are the first ${limit} jobs; --limit 0 prints all\n`);
         break;

@@ -268,3 +268,25 @@ test('the problems are the failed jobs and missed runs that the user may read, a
   await waitUntil(async () => (await store.scheduled('a/restarted').status())?.runs.length === 2, 'the run ends');
   assert.deepEqual((await seenBy('anna')).schedules, affected());
 });
+
+test("one group's jobs are listed, retried oldest first, and removed", async (t) => {
+  const { store, page } = await runPage(t);
+  const ids = idsTo(60).toReversed();
+  const job = { value: 0, failuresInGroup: 5, error: 'no' };
+  await putAll(store, 'q/failed/other', idsTo(490), { ...job, group: 'other' });
+  for (const id of ids) await putAll(store, 'q/failed/', [id], { ...job, group: 'g' });
+  await store.queue('q').add(0);
+  const scope = { queue: 'q', group: 'g' };
+  const change = async (name: string, request: object): Promise<void> => {
+    const seenRevision = store.door.header.revision;
+    let after: string | undefined;
+    do ({ next: after } = await page.call(name, { ...scope, ...request, seenRevision, after }));
+    while (after !== undefined);
+  };
+  assert.deepEqual(await all(page, 'jobs', { ...scope, state: 'failed' }, 'id'), ids);
+  await change('jobs/change-failed', { change: 'retry' });
+  assert.deepEqual(await all(page, 'jobs', { ...scope, state: 'waiting' }, 'id'), ids);
+  for (const state of ['waiting', 'failed']) await change('jobs/remove-group', { state });
+  const { waiting, failed } = await store.queue('q').counts();
+  assert.deepEqual([waiting, failed], [1, 490]);
+});

@@ -157,6 +157,31 @@ browserTest(
   ['secure'],
 );
 
+browserTest("one group's jobs are shown, retried and removed", async ({ t, store, open, mode }) => {
+  const queue = store.queue('webhooks', { attempts: 1 });
+  await queue.addMany(['shop-7', 'shop-8', 'shop-7'].map((group) => ({ value: 'order.paid', group })));
+  void queue.work(() => assert.fail('410 Gone'), { ttlMs, signal: signalOf(t) });
+  await waitUntil(async () => (await queue.counts()).failed === 3, 'the jobs fail');
+  await queue.pause();
+  const page = await open('queues?name=webhooks');
+  await page.getByRole('cell', { name: 'shop-8' }).waitFor();
+  await page.getByLabel('Show one group').fill('shop-7');
+  await page.getByRole('cell', { name: 'shop-8' }).waitFor({ state: 'detached' });
+  if (mode === 'plain') await checkAccessibility(page);
+  await press(page, 'Retry all');
+  await press(page, 'Retry 2 failed jobs');
+  await page.getByText('No failed jobs in this group').waitFor();
+  await page.getByRole('tab', { name: 'Waiting 2' }).click();
+  await press(page, 'Remove all');
+  await press(page, 'Remove 2 waiting jobs');
+  await page.getByText('No waiting jobs in this group').waitFor();
+  assert.deepEqual(
+    (await queue.failed()).map(({ group }) => group),
+    ['shop-8'],
+  );
+  await queue.destroy();
+});
+
 browserTest('a read-only page shows a queue, and changes no work', async ({ site, store, open }) => {
   const queue = 'read-only-queue';
   await store.queue(queue).add(0, { id: 'j', delayMs: ttlMs });
@@ -169,6 +194,7 @@ browserTest('a read-only page shows a queue, and changes no work', async ({ site
     'job/add': { queue, json: '1' },
     'job/change': { queue, id: 'j', change: 'remove' },
     'jobs/change-failed': { queue, change: 'retry' },
+    'jobs/remove-group': { queue, state: 'delayed', group: 'g' },
     'schedule/change': { name: 's', change: 'trigger' },
     'lease/revoke': { id: '1', keyCount: 0 },
   };

@@ -35,8 +35,10 @@ export function SearchInput(props: {
   readonly label: string;
   readonly value: string;
   readonly onInput: (value: string) => void;
+  /** True if the key `/` leads to an earlier field of the page. */
+  readonly isSecond?: boolean;
 }): VNode {
-  const { label, value, onInput } = props;
+  const { label, value, onInput, isSecond } = props;
   const press = (event: KeyboardEvent): void => {
     if (event.key !== 'Escape' || value === '') return;
     event.preventDefault();
@@ -55,7 +57,7 @@ export function SearchInput(props: {
         onInput={(event) => onInput(event.currentTarget.value)}
         onKeyDown={press}
       />
-      {value === '' && <kbd aria-hidden="true">/</kbd>}
+      {value === '' && !isSecond && <kbd aria-hidden="true">/</kbd>}
     </div>
   );
 }

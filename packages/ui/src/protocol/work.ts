@@ -158,12 +158,23 @@ export type WorkCalls = {
   'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: Nothing };
   /** `order` is `id` if the jobs are too many to sort. A page may be short, or even empty, although it has a `next`. */
   jobs: {
-    request: { queue: string; state: JobState; after?: string | undefined };
+    request: { queue: string; state: JobState; group?: string | undefined; after?: string | undefined };
     response: Paged<Job> & { order: 'turn' | 'id' };
   };
   /** Changes some of the jobs that had failed by `seenRevision`. The caller repeats the call for as long as it returns a `next`. */
   'jobs/change-failed': {
-    request: { queue: string; change: 'retry' | 'remove'; seenRevision: number; after?: string | undefined };
+    request: {
+      queue: string;
+      change: 'retry' | 'remove';
+      group?: string | undefined;
+      seenRevision: number;
+      after?: string | undefined;
+    };
+    response: { changed: number; next?: string | undefined };
+  };
+  /** Removes some of a group's jobs in one state, and is repeated in the same way. */
+  'jobs/remove-group': {
+    request: { queue: string; state: JobState; group: string; seenRevision: number; after?: string | undefined };
     response: { changed: number; next?: string | undefined };
   };
   /** `job` is absent if the job is removed, or done and not kept. `lease` belongs to the claim of a running job. */

@@ -1,6 +1,7 @@
 /** The calls about queues, schedules, locks and leases. */
 import type { Check } from '@quorate/api/arguments/index';
 import { JOB_STATES } from '@quorate/api/recipes/queue/inspection';
+import { GROUP_LENGTH_MAX, isGroup } from '@quorate/api/recipes/queue/keys';
 import type { LeaseId } from '@quorate/store';
 import type { Nothing } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
@@ -9,13 +10,17 @@ import { type PageCallTable, read, write } from '../common/call.js';
 import { parsedJson } from '../common/json.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
+import { changeFailed, removeGroup } from './many-jobs.js';
 import { NAMES } from './pages.js';
 import { findProblems } from './problems.js';
-import { addJob, changeFailed, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
+import { addJob, changeJob, listJobs, listQueues, showJob, showQueue } from './queues.js';
 import { changeSchedule, listSchedules, showSchedule } from './schedules.js';
 
 const { name } = checks;
 const after = checks.optional(checks.text);
+const state = checks.oneOf(...JOB_STATES, 'done');
+const group: Check<string> = checks.kind(`a string of 1 to ${GROUP_LENGTH_MAX} whole characters`, isGroup);
+const seenRevision = checks.integer(1);
 
 const leaseId: Check<LeaseId> = (field, value) => {
   const [, sign, digits] = /^(-?)([0-9a-f]{1,16})$/i.exec(checks.text(field, value)) ?? [];
@@ -42,11 +47,12 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
     done(store.queue(given.name)[given.change]({ signal })),
   ),
-  jobs: read({ queue: name, state: checks.oneOf(...JOB_STATES, 'done'), after }, listJobs, { isSlow: true }),
+  jobs: read({ queue: name, state, group: checks.optional(group), after }, listJobs, { isSlow: true }),
   'jobs/change-failed': write(
-    { queue: name, change: checks.oneOf('retry', 'remove'), seenRevision: checks.integer(1), after },
+    { queue: name, change: checks.oneOf('retry', 'remove'), group: checks.optional(group), seenRevision, after },
     changeFailed,
   ),
+  'jobs/remove-group': write({ queue: name, state, group, seenRevision, after }, removeGroup),
   job: read({ queue: name, id: name }, showJob),
   'job/change': write({ queue: name, id: name, change: checks.oneOf('retry', 'promote', 'remove') }, (given, context) =>
     done(changeJob(given, context)),

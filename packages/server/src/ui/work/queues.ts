@@ -1,7 +1,8 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { op, type Store, when } from '@quorate/api';
+import type { Store } from '@quorate/api';
 import { clipped } from '@quorate/api/common/records';
+import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
 import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
@@ -28,7 +29,7 @@ const PAGE_BYTES = 4 * 1024 * 1024;
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
 /** Most bytes of one read. The largest job fits beside a failed one of the same id. */
-const READ_BYTES_MAX = 4 * 1024 * 1024;
+export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
 /** Most bytes of the records of a queue's workers, which are all parsed. */
 const WORKERS_BYTES_MAX = 512 * 1024;
 const NO_JOB = 'this record is not a job, so no worker runs it';
@@ -117,15 +118,35 @@ interface Candidates {
   readonly after: (count: number) => string | undefined;
 }
 
+/** Returns the ids of a list in the order of their turn, unless they are too many. Only a group's waiting jobs have keys of their own. */
+async function sortedIdsOf(
+  { queue, state, group }: RequestOf<'jobs'>,
+  store: Store,
+  signal: AbortSignal,
+): Promise<readonly string[] | undefined> {
+  const keys = new QueueKeys(queue);
+  if (group !== undefined && state === 'waiting') {
+    const { count } = await store.kv.range({ prefix: keys.line(group), countOnly: true, signal });
+    return count <= SORTED_MAX ? await idsInLine(store, keys.line(group), { signal }) : undefined;
+  }
+  const counts = await store.queue(queue).counts({ signal });
+  const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : (counts[state] ?? 0);
+  return keyCount <= SORTED_MAX ? await idsOf(store, keys, state, { signal }) : undefined;
+}
+
+/** Returns the most jobs that a page reads. A group's jobs lie among the others. */
+function readMaxOf({ group }: RequestOf<'jobs'>): number {
+  return group === undefined ? PAGE_ROWS : SORTED_MAX;
+}
+
 async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: AbortSignal): Promise<Candidates> {
   const { queue, state, after = '' } = request;
   const keys = new QueueKeys(queue);
-  const counts = await store.queue(queue).counts({ signal });
-  const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : (counts[state] ?? 0);
   let last = after.startsWith('>') ? after.slice(1) : undefined;
-  if (keyCount <= SORTED_MAX && last === undefined) {
+  const sorted = last === undefined ? await sortedIdsOf(request, store, signal) : undefined;
+  if (sorted !== undefined) {
     const from = Math.max(0, Math.trunc(Number(after.slice(POSITION.length))) || 0);
-    const ids = (await idsOf(store, keys, state, { signal })).slice(from);
+    const ids = sorted.slice(from);
     return { order: 'turn', ids, after: (count) => (count < ids.length ? POSITION + (from + count) : undefined) };
   }
   const ids: string[] = [];
@@ -135,7 +156,7 @@ async function candidatesOf(request: RequestOf<'jobs'>, store: Store, signal: Ab
     const { jobs, next } = await windowOf(store, keys, { state, after: last, keysMax, signal });
     ids.push(...jobs.map(({ id }) => id));
     last = next;
-    if (last === undefined || ids.length >= PAGE_ROWS) break;
+    if (last === undefined || ids.length >= readMaxOf(request)) break;
   }
   return { order: 'id', ids, after: (count) => (count < ids.length ? `>${ids[count - 1]}` : last && `>${last}`) };
 }
@@ -156,13 +177,15 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
     }));
   const rows: Job[] = [];
   let [read, bytes] = [0, 0];
-  while (read < Math.min(ids.length, PAGE_ROWS) && bytes < PAGE_BYTES) {
+  const readMax = Math.min(ids.length, readMaxOf(request));
+  while (read < readMax && rows.length < PAGE_ROWS && bytes < PAGE_BYTES) {
     // Small jobs are read together, and large ones each in a turn of its own.
     const together = read === 0 || bytes > 16_384 * read ? 1 : 7;
-    const some = ids.slice(read, Math.min(read + together, PAGE_ROWS));
+    const some = ids.slice(read, Math.min(read + together, read + PAGE_ROWS - rows.length, readMax));
     for (const job of await Promise.all(some.map(jobOrBad))) {
-      if (job?.state !== request.state) continue;
+      if (job === undefined) continue;
       bytes += job.bytes + (job.result?.bytes ?? 0);
+      if (job.state !== request.state || (request.group !== undefined && job.group !== request.group)) continue;
       rows.push({ ...job, ...previewOf(job), result: job.result && previewOf(job.result) });
     }
     read += some.length;
@@ -199,43 +222,4 @@ export async function changeJob(
   const { store, signal } = context;
   const isChanged = await store.queue(queue)[change](id, { signal });
   if (!isChanged) throw notFound(`the queue has no ${STATE_FOR[change]}job with this id any more`);
-}
-
-/** Number of jobs that are changed at a time. */
-const CHANGED_TOGETHER = 16;
-/** Number of jobs, and milliseconds, after which a call that changes all failed jobs returns a cursor. */
-const CHANGED_MAX = 512;
-const CHANGING_MS = 1_000;
-
-/** Goes by the ids, so that the work ends even if the retried jobs fail again at once. */
-export async function changeFailed(
-  request: RequestOf<'jobs/change-failed'>,
-  context: PageCallContext,
-): Promise<ResponseOf<'jobs/change-failed'>> {
-  const { store, signal } = context;
-  const reader = boundedStore(context, READ_BYTES_MAX);
-  const [queue, keys] = [store.queue(request.queue), new QueueKeys(request.queue)];
-  // Queue.remove() would also delete a job that somebody has retried meanwhile.
-  const remove = async (id: string, revision: number): Promise<boolean> => {
-    const key = keys.of('failed', id);
-    const isSeen = [when.createRevision(key, '=', revision), when.modRevision(key, '<', request.seenRevision + 1)];
-    const deletions = [key, keys.mark('alone', id), keys.mark('shared', id)].map((one) => op.delete(one));
-    const txn = store.txn().when(...isSeen);
-    return (await txn.do(...deletions).commit({ signal })).succeeded;
-  };
-  const endMs = store.clock.nowMs() + CHANGING_MS;
-  let [after, changed, seen] = [request.after, 0, 0];
-  do {
-    const { jobs, next } = await windowOf(reader, keys, { state: 'failed', after, keysMax: CHANGED_TOGETHER, signal });
-    const results = await Promise.all(
-      jobs
-        .filter(({ revision }) => revision <= request.seenRevision)
-        .map(({ id, revision }) => (request.change === 'remove' ? remove(id, revision) : queue.retry(id, { signal }))),
-    );
-    changed += results.filter(Boolean).length;
-    seen += jobs.length;
-    after = next;
-    await nextTurn();
-  } while (after !== undefined && seen < CHANGED_MAX && store.clock.nowMs() < endMs);
-  return { changed, next: after };
 }

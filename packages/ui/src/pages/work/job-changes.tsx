@@ -1,10 +1,11 @@
-/** Adds a job to a queue, and retries or removes all of its failed jobs. */
+/** Adds a job to a queue, and retries or removes its failed jobs or those of one group. */
 import type { VNode } from 'preact';
 import { useEffect, useRef, useState } from 'preact/hooks';
 import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
-import { Button, confirm, Dialog, Field, toast } from '../../kit/index.js';
+import { Button, confirm, Dialog, Field, KeyText, toast } from '../../kit/index.js';
+import type { JobState } from '../../protocol/work.js';
 import { problemOf } from './job-value.js';
 
 const CHANGES = {
@@ -16,14 +17,18 @@ const CHANGES = {
   remove: { verb: 'Remove', done: 'Removed', effect: 'The jobs are deleted with their values and errors.' },
 } as const;
 
-export function FailedActions(props: {
+export function ListActions(props: {
   readonly queue: string;
-  readonly count: number;
-  /** The revision of the count. Jobs that fail later are left alone, because the user has not agreed to them. */
+  /** Without a group, the state must be `failed`. */
+  readonly state: JobState;
+  readonly group: string | undefined;
+  /** Number of jobs in the list, if known. */
+  readonly count: number | undefined;
+  /** The revision of the count. Later jobs are left alone, because the user has not agreed to them. */
   readonly seenRevision: number;
   readonly onChange: () => Promise<unknown>;
 }): VNode | null {
-  const { queue, count, seenRevision, onChange } = props;
+  const { queue, state, group, count, seenRevision, onChange } = props;
   const [progress, setProgress] = useState<string | undefined>(undefined);
   const isStopped = useRef(false);
   const stop = (): void => {
@@ -33,15 +38,27 @@ export function FailedActions(props: {
   useEffect(() => stop, []);
   const changeAll = async (change: keyof typeof CHANGES): Promise<void> => {
     const { verb, done, effect } = CHANGES[change];
-    const action = `${verb} ${formatCount(count, 'failed job')}`;
-    if (!(await confirm({ title: `${action}?`, body: <p>{effect}</p>, action, danger: change === 'remove' }))) return;
+    const action = `${verb} ${count === undefined ? `the group's ${state} jobs` : formatCount(count, `${state} job`)}`;
+    const body = (
+      <>
+        {group !== undefined && (
+          <p>
+            This applies only to the group <KeyText value={group} wrap />.
+          </p>
+        )}
+        <p>{effect}</p>
+      </>
+    );
+    if (!(await confirm({ title: `${action}?`, body, action, danger: change === 'remove' }))) return;
     isStopped.current = false;
     let changed = 0;
     let after: string | undefined;
     try {
       do {
-        setProgress(`${done} ${formatNumber(changed)} of ${formatNumber(count)}`);
-        const step = await call('jobs/change-failed', { queue, change, seenRevision, after });
+        setProgress(`${done} ${formatNumber(changed)}${count === undefined ? '' : ` of ${formatNumber(count)}`}`);
+        const step = await (change === 'remove' && group !== undefined
+          ? call('jobs/remove-group', { queue, state, group, seenRevision, after })
+          : call('jobs/change-failed', { queue, change, group, seenRevision, after }));
         changed += step.changed;
         after = step.next;
       } while (after !== undefined && !isStopped.current);
@@ -65,9 +82,11 @@ export function FailedActions(props: {
       <Button writes icon="trash" onClick={() => changeAll('remove')}>
         Remove all
       </Button>
-      <Button writes icon="retry" onClick={() => changeAll('retry')}>
-        Retry all
-      </Button>
+      {state === 'failed' && (
+        <Button writes icon="retry" onClick={() => changeAll('retry')}>
+          Retry all
+        </Button>
+      )}
     </div>
   );
 }

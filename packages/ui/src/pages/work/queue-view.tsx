@@ -24,7 +24,7 @@ import {
   Time,
 } from '../../kit/index.js';
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
-import { AddJob, FailedActions } from './job-changes.js';
+import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
 import { LIVE, pagerOf, program, timeWidth } from './parts.js';
 import { isDeserted, OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
@@ -135,12 +135,23 @@ function FindJob(): VNode {
   );
 }
 
-function samplesOf(name: string, state: JobState): Record<string, string> {
+function setGroup(group: string): void {
+  setParams({ group: group || undefined, after: undefined }, { replace: true });
+}
+
+/** Returns the number of jobs in a list that has a single page. */
+function lengthOf(page: PageResponseOf<'jobs'>): number | undefined {
+  return route.value.params.after === undefined && page.next === undefined ? page.rows.length : undefined;
+}
+
+function samplesOf(name: string, state: JobState, group: string | undefined): Record<string, string> {
+  const [option, flag] =
+    group === undefined ? ['', ''] : [`, group: ${JSON.stringify(group)}`, ` --group ${shellWord(group)}`];
   return {
     TypeScript: program(
-      `for await (const job of store.queue(${JSON.stringify(name)}).jobs({ state: '${state}' })) console.log(job);`,
+      `for await (const job of store.queue(${JSON.stringify(name)}).jobs({ state: '${state}'${option} })) console.log(job);`,
     ),
-    quorate: `quorate queue jobs --state ${state} --endpoint ${endpoint()} -- ${shellWord(name)}`,
+    quorate: `quorate queue jobs --state ${state}${flag} --endpoint ${endpoint()} -- ${shellWord(name)}`,
   };
 }
 
@@ -188,7 +199,8 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   useEffect(() => {
     if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
   }, [state, params.state]);
-  const jobs = useCall('jobs', state && { queue: name, state, after: params.after }, LIVE);
+  const group = params.group || undefined;
+  const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, LIVE);
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
   const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload()]);
   const toggle = async (): Promise<void> => {
@@ -207,7 +219,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   );
   const actions = queue && state && (
     <>
-      <CopyAsCode samples={() => samplesOf(name, state)} />
+      <CopyAsCode samples={() => samplesOf(name, state, group)} />
       <Button writes icon={queue.paused ? 'play' : 'pause'} onClick={toggle}>
         {queue.paused ? 'Resume' : 'Pause'}
       </Button>
@@ -228,9 +240,22 @@ export function QueueView({ name }: { readonly name: string }): VNode {
               <Problems queue={counts} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
-                <FindJob />
-                {state === 'failed' && (
-                  <FailedActions queue={name} count={counts.failed} seenRevision={revision} onChange={reload} />
+                <div class="row">
+                  <FindJob />
+                  <div>
+                    <SearchInput label="Show one group" value={group ?? ''} onInput={setGroup} isSecond />
+                  </div>
+                </div>
+                {(state === 'failed' || group !== undefined) && (
+                  <ListActions
+                    key={`${state} ${group}`}
+                    queue={name}
+                    state={state}
+                    group={group}
+                    count={group === undefined ? counts.failed : jobs.data ? lengthOf(jobs.data) : 0}
+                    seenRevision={revision}
+                    onChange={reload}
+                  />
                 )}
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
@@ -245,8 +270,8 @@ export function QueueView({ name }: { readonly name: string }): VNode {
 }
 
 function Jobs({ state, page }: { readonly state: JobState; readonly page: PageResponseOf<'jobs'> }): VNode {
-  const { job, after } = route.value.params;
-  const isWhole = after === undefined && page.next === undefined;
+  const { job, group } = route.value.params;
+  const isWhole = lengthOf(page) !== undefined;
   const further = (
     <Button onClick={() => setParams({ after: page.next })}>
       {page.next === undefined ? 'First page' : 'Look further'}
@@ -261,7 +286,9 @@ function Jobs({ state, page }: { readonly state: JobState; readonly page: PageRe
       openKey={job}
       onOpen={({ id }) => setParams({ job: id })}
       empty={
-        isWhole ? (
+        isWhole && group ? (
+          <NothingFound title={`No ${state} jobs in this group`} onClear={() => setGroup('')} />
+        ) : isWhole ? (
           <AllDone title={state === 'done' ? 'No finished jobs are kept' : `No ${state} jobs`} />
         ) : (
           <NothingFound title={`No ${state} jobs in this part of the queue`} actions={further} />

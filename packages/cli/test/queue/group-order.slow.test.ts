@@ -1,0 +1,65 @@
+/** Tests that the commands which copy keys or change many jobs keep the order of a queue's groups. */
+import assert from 'node:assert/strict';
+import { Readable } from 'node:stream';
+import type { TestContext } from 'node:test';
+import { connect, type JobState } from '@quorate/client';
+import { waitUntil } from '@quorate/testkit';
+import { type Mode, testModes } from '@quorate/testkit/servers/modes';
+
+async function started(t: TestContext, mode: Mode, count: number) {
+  const { address } = await mode.runEtcd(t);
+  const store = await connect(mode.clientOptions([address]));
+  const queue = store.queue('q', { attempts: 1, keepDoneMs: 600_000 });
+  const ids = Array.from({ length: count }, (_, at) => String(999 - at));
+  await queue.addMany(ids.map((id) => ({ id, value: 0, group: 'g' })));
+  const run = (argv: string, input = '') =>
+    mode.quorate([...argv.split(' '), '-e', address], {}, { input: () => Readable.from([Buffer.from(input)]) });
+  const listed = async (state: JobState): Promise<unknown[]> => {
+    const { out } = await run(`queue jobs q --group g --state ${state} --limit 0 --json`);
+    return out
+      .split('\n')
+      .filter(Boolean)
+      .map((line) => JSON.parse(line).id);
+  };
+  return { store, queue, ids, run, listed, [Symbol.asyncDispose]: () => store.close() };
+}
+
+testModes('import and undo keep the order of a group, whatever the clocks of its producers', async (t, mode) => {
+  await using scene = await started(t, mode, 150);
+  const { store, queue, ids, run, listed } = scene;
+  const withoutOrder = (await run('export q/')).out.replaceAll(/,"order":\d+/g, '');
+  const { revision } = await store.kv.put(`q/.queue/groups/g/${ids.at(-1)}`, '1');
+  const copies = [
+    ['import', withoutOrder],
+    ['import', (await run('export q/')).out],
+    [`undo --prefix q/ --revision ${revision} --yes`, ''],
+  ] as const;
+  for (const [argv, input] of copies) {
+    await queue.destroy();
+    const { code, err } = await run(argv, input);
+    assert.equal(code, 0, err);
+    assert.deepEqual(await listed('waiting'), ids);
+  }
+});
+
+testModes('the queue commands list, retry and remove the jobs of one group', async (t, mode) => {
+  await using scene = await started(t, mode, 20);
+  const { queue, ids, run, listed } = scene;
+  await queue.addMany([
+    { value: 0, group: 'other' },
+    { value: 1, id: 'sound' },
+  ]);
+  void queue.work(({ value }) => assert.equal(value, 1));
+  await waitUntil(async () => (await queue.counts()).failed === 21, 'the jobs fail');
+  await queue.finished('sound');
+  await queue.pause();
+  assert.deepEqual(await listed('failed'), ids);
+  assert.equal((await run('queue retry q --all --group g')).out, 'retried 20 jobs\n');
+  assert.deepEqual(await listed('waiting'), ids);
+  await queue.add(0);
+  assert.match((await run('queue remove q 999 --group g')).err, /--group goes with --all/);
+  assert.equal((await run('queue remove q --all waiting --group g')).out, 'removed 20 jobs\n');
+  assert.equal((await run('queue remove q --all done')).out, 'removed 1 job\n');
+  const { waiting, failed, done } = await queue.counts();
+  assert.deepEqual([waiting, failed, done], [1, 1, undefined]);
+});
