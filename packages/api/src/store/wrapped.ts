@@ -90,6 +90,7 @@ function traced(backend: Backend): Backend {
     closed,
     callTimeoutMs,
     dispatch,
+    quotaShare: (call) => backend.quotaShare?.(call) ?? Promise.resolve(0),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {
