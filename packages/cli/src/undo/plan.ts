@@ -100,6 +100,19 @@ export class UndoPlan {
     for (const batch of this.batches()) yield* batch;
   }
 
+  /** All differences in ascending order of keys, also those of groups. */
+  *inKeyOrder(): Generator<UndoWrite> {
+    const ofGroups: UndoWrite[] = [];
+    for (const one of this) if (lineOf(one.key) !== undefined) ofGroups.push(one);
+    ofGroups.sort((one, other) => other.key.compare(one.key));
+    for (const one of this) {
+      if (lineOf(one.key) !== undefined) continue;
+      while (ofGroups.at(-1)?.key.compare(one.key) === -1) yield ofGroups.pop() as UndoWrite;
+      yield one;
+    }
+    yield* ofGroups.toReversed();
+  }
+
   #add(difference: UndoWrite): void {
     const { kind, key, value, present } = difference;
     const bytes = HEAD_BYTES + key.length + value.length + present.length;

@@ -28,7 +28,7 @@ export async function missingWrites(
   const keys = store.kv.scan({ prefix })[Symbol.asyncIterator]();
   const missing: UndoWrite[] = [];
   let now = await keys.next();
-  for (const one of plan) {
+  for (const one of plan.inKeyOrder()) {
     while (now.done !== true && now.value.key.compare(one.key) < 0) now = await keys.next();
     const found = now.done !== true && now.value.key.equals(one.key) ? now.value : undefined;
     const isDone = one.kind === 'delete' ? found === undefined : found?.value.equals(one.value) === true;

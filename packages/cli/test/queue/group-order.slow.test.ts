@@ -37,7 +37,7 @@ testModes('import and undo keep the order of a group, whatever the clocks of its
   for (const [argv, input] of copies) {
     await queue.destroy();
     const { code, err } = await run(argv, input);
-    assert.equal(code, 0, err);
+    assert.deepEqual([code, err], [0, '']);
     assert.deepEqual(await listed('waiting'), ids);
   }
 });
