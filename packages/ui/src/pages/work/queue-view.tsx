@@ -139,6 +139,17 @@ function setGroup(group: string): void {
   setParams({ group: group || undefined, after: undefined }, { replace: true });
 }
 
+function Filters(): VNode {
+  return (
+    <div class="row">
+      <FindJob />
+      <div>
+        <SearchInput label="Show one group" value={route.value.params.group ?? ''} onInput={setGroup} isSecond />
+      </div>
+    </div>
+  );
+}
+
 /** Returns the number of jobs in a list that has a single page. */
 function lengthOf(page: PageResponseOf<'jobs'>): number | undefined {
   return route.value.params.after === undefined && page.next === undefined ? page.rows.length : undefined;
@@ -189,6 +200,19 @@ function Workers({ workers, count }: { readonly workers: readonly Worker[]; read
   );
 }
 
+function Summary({ queue }: { readonly queue: QueueRow }): VNode {
+  return (
+    <span class="row">
+      <QueueState queue={queue} />
+      {queue.oldest && (
+        <span>
+          · The oldest job has waited <OldestAge queue={queue} />
+        </span>
+      )}
+    </span>
+  );
+}
+
 export function QueueView({ name }: { readonly name: string }): VNode {
   const { params } = route.value;
   const [isAdding, setAdding] = useState(false);
@@ -207,16 +231,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
     await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
     await details.reload();
   };
-  const summary = queue && (
-    <span class="row">
-      <QueueState queue={queue} />
-      {queue.oldest && (
-        <span>
-          · The oldest job has waited <OldestAge queue={queue} />
-        </span>
-      )}
-    </span>
-  );
+  const summary = queue && <Summary queue={queue} />;
   const actions = queue && state && (
     <>
       <CopyAsCode samples={() => samplesOf(name, state, group)} />
@@ -240,12 +255,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
               <Problems queue={counts} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
-                <div class="row">
-                  <FindJob />
-                  <div>
-                    <SearchInput label="Show one group" value={group ?? ''} onInput={setGroup} isSecond />
-                  </div>
-                </div>
+                <Filters />
                 {(state === 'failed' || group !== undefined) && (
                   <ListActions
                     key={`${state} ${group}`}
