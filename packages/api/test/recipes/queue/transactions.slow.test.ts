@@ -85,10 +85,7 @@ async function completes({ store, other }: Opened, kind: StoreKind): Promise<voi
       Object.keys(errors).length === failing.length && (await store.kv.range({ prefix: 'app/work/jobs/' })).count === 0
     );
   }, 'all jobs end');
-  assert.deepEqual(
-    (await queue.failed()).map(({ id }) => id),
-    failing.toSorted(),
-  );
+  assert.deepEqual((await queue.failed()).map(({ id }) => id).toSorted(), failing.toSorted());
   assert.deepEqual([errors.condition, errors.slow], ['conflict', 'timeout']);
   assert.deepEqual(
     [(await store.kv.get('app/count'))?.value.toString(), (await store.queue('app/next').counts()).waiting],
