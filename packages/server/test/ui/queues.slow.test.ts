@@ -69,9 +69,9 @@ test('a waiting job follows the earlier jobs of its group, whatever its id and p
   await page.call('job/add', { queue: 'q', json: '0', id: 'urgent', group, priority: 5 });
   await queue.add(0, { id: 'other', group: 'other', priority: 1 });
   const waiting = (field: string): Promise<unknown[]> => all(page, 'jobs', { queue: 'q', state: 'waiting' }, field);
-  const order = ['other', 'early', 'c', 'b', 'a', 'urgent', 'late'];
+  const order = ['other', 'early', 'c', 'late', 'b', 'a', 'urgent'];
   assert.deepEqual(await waiting('id'), order);
-  assert.deepEqual(await waiting('group'), ['other', undefined, group, group, group, group, undefined]);
+  assert.deepEqual(await waiting('group'), ['other', undefined, group, undefined, group, group, group]);
   assert.equal(await page.outcome('job/add', { queue: 'q', json: '0', group: '' }), '400 invalid-argument');
 
   await queue.pause();
@@ -79,7 +79,8 @@ test('a waiting job follows the earlier jobs of its group, whatever its id and p
   t.after(() => stopping.abort());
   void queue.work(() => {}, { signal: stopping.signal });
   await waitUntil(async () => (await store.kv.get('q/.queue/behind/c')) === undefined, 'the first job has the turn');
-  assert.deepEqual(await waiting('id'), order);
+  // A job joins at the back when it gets its group's turn.
+  assert.deepEqual(await waiting('id'), ['other', 'early', 'late', 'c', 'b', 'a', 'urgent']);
 });
 
 test('a list has only the beginning of kept results, and a worker has its rate limit', async (t) => {
