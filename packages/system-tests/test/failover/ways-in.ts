@@ -105,7 +105,7 @@ async function throughCommands({ endpoints, tls, auth }: ClientOptions): Promise
   const env = {
     QUORATE_ENDPOINTS: endpoints.join(),
     ...(tls && { QUORATE_CACERT: `${tls.caFile}`, QUORATE_CERT: `${tls.certFile}`, QUORATE_KEY: `${tls.keyFile}` }),
-    ...(auth && { QUORATE_USER: auth.user, QUORATE_PASSWORD: String(auth.password) }),
+    ...(auth && { QUORATE_USER: auth.user, QUORATE_PASSWORD: auth.password }),
   };
   const run = async (...words: readonly string[]): Promise<string> => {
     const { code, out, err } = await quorate(words, env);
