@@ -214,6 +214,8 @@ export class Attempt<Type> {
     const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
     const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
+    // The hook may pause the queue or end the process, so the next job is not claimed before it is called.
+    if (onFailure !== undefined) claims.slots.delete(claim);
     if (!(await claims.record(claim, job, outcome))) return;
     const { group } = job;
     const failed = { id: claim.id, value: job.value as Type, attempt, retryAfterMs, ...(group && { group }) };
