@@ -14,7 +14,7 @@ import type { BasicStore } from '../../store/basic-store.js';
  * for another job's result would stop its process for ever.
  */
 const WAIT_MS_MAX = 300_000;
-/** Longest time in milliseconds that a cleared process waits for the offer of its job, which may need a permit of the rate limit. */
+/** Longest time in milliseconds that a cleared process waits for the offer of its job, beyond the period of a rate limit. */
 const OFFER_WAIT_MS = 10_000;
 /** Milliseconds between two looks at whether any other job uses its time. */
 const YIELD_LOOK_MS = 250;
@@ -24,6 +24,8 @@ type Phase = 'open' | 'clearing' | 'cleared' | 'held' | 'yielding';
 /** A worker, as its Isolation sees it. */
 export interface Neighbour {
   readonly parallel: number;
+  /** The `perMs` of the queue's rate limit, or 0. An offer may take that long, because it needs a permit. */
+  readonly periodMs: number;
   /** Starts as many jobs as may run now. */
   fill(): void;
 }
@@ -128,7 +130,9 @@ export class Isolation {
   }
 
   #clear(): void {
-    this.#become('cleared', OFFER_WAIT_MS, () => this.#yield());
+    const waitMs = OFFER_WAIT_MS + (this.#waiter?.periodMs ?? 0);
+    // A longer period would probably outlast the wait, and the process would stand still for nothing.
+    this.#become('cleared', waitMs > WAIT_MS_MAX ? OFFER_WAIT_MS : waitMs, () => this.#yield());
   }
 
   /** Gives the other jobs as much time as they have waited. Twenty long jobs that crashed together would otherwise stop all others. */

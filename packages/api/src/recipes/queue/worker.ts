@@ -64,6 +64,7 @@ const DROPPED_MS = 10_000;
 
 class Worker<Type> implements Neighbour, OffersOwner {
   readonly parallel: number;
+  readonly periodMs: number;
   readonly #place: Workplace<Type>;
   readonly #ends: Linked;
   readonly #offers: Offers;
@@ -82,6 +83,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
 
   constructor(place: Workplace<Type>, parallel: number, ttlMs: number, ends: Linked) {
     this.parallel = parallel;
+    this.periodMs = Math.ceil(place.queue.rateLimit?.perMs ?? 0);
     this.#place = place;
     this.#ends = ends;
     this.#offers = new Offers(place.store, this);
@@ -103,8 +105,8 @@ class Worker<Type> implements Neighbour, OffersOwner {
     });
     const onLease = ({ id: lease }: Lease, held: AbortSignal): void => {
       reached();
-      const { count = 0, perMs = 0 } = queue.rateLimit ?? {};
-      const application = { queue: queue.keys.name, lease, permits: count, periodMs: Math.ceil(perMs) };
+      const permits = queue.rateLimit?.count ?? 0;
+      const application = { queue: queue.keys.name, lease, permits, periodMs: this.periodMs };
       this.#offers.follow(application, held).catch(this.fail);
     };
     await this.#presence.keep(signal, onLease).catch(this.fail);

@@ -92,6 +92,16 @@ for (const [place, processOf] of Object.entries(PLACES)) {
       }
     });
 
+    it('no further job starts if onFailure pauses the queue', async () => {
+      const store = testStore();
+      const app = processOf(store);
+      const queue = app.queue('q', { attempts: 1 });
+      await queue.addMany(many(5, { value: 0 }));
+      void queue.work(() => wait(app, 200).then(() => assert.fail()), { onFailure: () => queue.pause() });
+      await store.clock.advance(2_000);
+      assert.equal((await queue.counts()).failed, 1);
+    });
+
     it("a new job comes before a running group's next one", async () => {
       const store = testStore();
       const [app, runs] = [processOf(store), [] as unknown[]];
@@ -123,6 +133,20 @@ for (const [place, processOf] of Object.entries(PLACES)) {
         [runs.slice(10), (await store.kv.range({ prefix: 'q/.queue/clearing/' })).count],
         [['suspect'], 0],
       );
+    });
+
+    it('a job that must run alone gets a permit of a slow rate limit, although all processes are busy', async () => {
+      const store = testStore();
+      await store.queue('q').add('suspect');
+      await crashTwice(store);
+      for (const name of ['q', 'other']) await store.queue(name).addMany(many(50, { value: 'sound' }));
+      const [apps, runs] = [[processOf(store), processOf(store)], [] as unknown[]];
+      for (const app of apps) void app.queue('other').work(() => wait(app, 7_000));
+      await store.clock.advance(1_000);
+      for (const app of apps)
+        void app.queue('q', { rateLimit: { count: 5, perMs: 60_000 } }).work(({ value }) => runs.push(value));
+      await store.clock.advance(80_000);
+      assert.ok(runs.includes('suspect'));
     });
 
     it('sound jobs and jobs that run alone share the time, also under a rate limit', async () => {
