@@ -209,8 +209,8 @@ export interface Backend extends FastPaths {
   readonly leases: LeaseBackend;
   /** The deadline in milliseconds of a call that has none of its own. Default: none. */
   readonly callTimeoutMs?: number | undefined;
-  /** Returns the share of its quota that the store uses, or 0 if no quota is known. @internal */
-  quotaShare?(call: CallOptions): Promise<number>;
+  /** Returns the store's size and its quota, which is not positive if none is known. @internal */
+  quota?(call: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }>;
   /** Returns a random number in [0, 1). */
   random(): number;
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult>;

@@ -90,7 +90,7 @@ function traced(backend: Backend): Backend {
     closed,
     callTimeoutMs,
     dispatch,
-    quotaShare: (call) => backend.quotaShare?.(call) ?? Promise.resolve(0),
+    quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {

@@ -78,9 +78,9 @@ export class WireBackend implements Backend {
   }
 
   /** @internal */
-  async quotaShare(options: CallOptions): Promise<number> {
+  async quota(options: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }> {
     const { dbSizeInUse, dbSizeQuota } = await this.#wire.call(MAINTENANCE.Status, {}, options);
-    return dbSizeQuota > 0 ? dbSizeInUse / dbSizeQuota : 0;
+    return { bytesUsed: dbSizeInUse, bytesMax: dbSizeQuota };
   }
 
   async range(request: MessageInit<RangeRequest>, options: CallOptions): Promise<RangeResult> {

@@ -121,9 +121,8 @@ export class MemberBackend implements Backend {
   }
 
   /** @internal */
-  async quotaShare(): Promise<number> {
-    const { bytesUsed, bytesMax } = this.#door.quota();
-    return bytesMax > 0 ? bytesUsed / bytesMax : 0;
+  async quota(): Promise<{ bytesUsed: number; bytesMax: number }> {
+    return this.#door.quota();
   }
 
   async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {

@@ -1,5 +1,5 @@
 /**
- * Deletes a queue's oldest results while the store is nearly full, so that they never take the room of new jobs and other keys.
+ * Deletes a queue's oldest results while the store is nearly full, so that they do not take the room of new jobs and other keys.
  *
  * A deleted result stays in the history until a compaction, so the store's size does not show when enough have gone. Instead, two old
  * results go for each new one. A store that has filled up anyway takes no job and so gets no result: there, a timer goes on deleting.
@@ -21,6 +21,11 @@ const PAUSE_MS = 1_000;
 const CHECK_BYTES = 128 * 1024;
 /** Number of the newest results that always stay, because their waiters may be about to read them. */
 const SPARED = 16;
+/** Share of the quota that a queue's results may always take. If other keys or the history fill the store, deleting so few gains nothing. */
+const SPARED_QUOTA_SHARE = 0.03;
+/** Number of recent results from which the size of all is estimated, and the rough size of a result's key and records in bytes. */
+const SAMPLE_MAX = 256;
+const OVERHEAD_BYTES = 200;
 /** Smallest share of the results that go at a time, because the store visits all results to find the oldest. */
 const EVICTED_SHARE = 1 / 32;
 const EVICTED_MAX = 50_000;
@@ -36,6 +41,8 @@ export class Eviction {
   #bytes = CHECK_BYTES;
   /** Number of results to delete if the store is nearly full. Negative while an earlier eviction covers the new results. */
   #owed = 0;
+  #sampled = 0;
+  #meanBytes = 0;
   #isChecking = false;
   #isTimerSet = false;
   #nextWarningMs = Number.NEGATIVE_INFINITY;
@@ -49,6 +56,8 @@ export class Eviction {
   add(bytes: number): void {
     this.#bytes += bytes;
     this.#owed += 2;
+    this.#sampled = Math.min(this.#sampled + 1, SAMPLE_MAX);
+    this.#meanBytes += (bytes + OVERHEAD_BYTES - this.#meanBytes) / this.#sampled;
     if (this.#bytes >= CHECK_BYTES && this.#owed > 0) this.#begin(NEARLY_FULL, EVICTED_SHARE);
   }
 
@@ -78,16 +87,19 @@ export class Eviction {
     const signal = store.closing;
     this.#bytes = 0;
     // etcd may report its size only to root.
-    const share = await BasicStore.backendOf(store)
-      .quotaShare?.({ signal })
-      .catch(() => 0);
-    if (share === undefined || share < NEARLY_FULL) {
+    const quota = await BasicStore.backendOf(store)
+      .quota?.({ signal })
+      .catch(() => undefined);
+    const { bytesUsed = 0, bytesMax = 0 } = quota ?? {};
+    const share = bytesMax > 0 ? bytesUsed / bytesMax : 0;
+    if (share < NEARLY_FULL) {
       this.#owed = 0;
       return;
     }
     const { count } = await store.kv.range({ prefix, countOnly: true, signal });
+    const spared = Math.max(SPARED, (SPARED_QUOTA_SHARE * bytesMax) / this.#meanBytes);
     const limit = Math.floor(
-      Math.min(Math.max(this.#owed, count * evictedShare, 1), (count - SPARED) / 2, EVICTED_MAX),
+      Math.min(Math.max(this.#owed, count * evictedShare, 1), (count - spared) / 2, EVICTED_MAX),
     );
     if (limit <= 0) return;
     this.#checkLater();

@@ -141,3 +141,15 @@ test('near the quota, the oldest results make room for new jobs', async (t) => {
   assert.ok(((await queue.counts()).done ?? 0) >= 16);
   assert.ok(warnings.calls.some((call) => String(call.arguments[0]).includes('deletes its oldest results early')));
 });
+
+test('results that take little room stay when other data fills the store', async (t) => {
+  await using store = testStore();
+  const quota = t.mock.fn(async () => ({ bytesUsed: 31 * 2 ** 20, bytesMax: 32 * 2 ** 20 }));
+  Object.assign(Store.backendOf(store), { quota });
+  const queue = store.queue('q', { keepDoneMs: 3_600_000 });
+  await queue.addMany(Array.from({ length: 200 }, (_, value) => ({ value })));
+  void queue.work(() => 'x'.repeat(2_000));
+  await store.clock.advance(60_000);
+  assert.ok(quota.mock.callCount() > 1);
+  assert.equal((await queue.counts()).done, 200);
+});
