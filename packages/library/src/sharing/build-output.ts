@@ -28,6 +28,6 @@ export function warnOfBuildOutput(dir: string): void {
   if (folder === undefined) return;
   process.emitWarning(
     `the data directory ${real} is in ${folder}, which the next build or install may erase; stop the store, move the directory out of the project, and give open() its absolute path`,
-    { code: 'QUORATE_DATA_DIRECTORY' },
+    { code: 'QUORATE_DIRECTORY' },
   );
 }
