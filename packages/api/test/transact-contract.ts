@@ -225,10 +225,10 @@ export function testTransactions(opened: () => Opened): void {
     const before = await store.kv.get('app/steps/sum');
     const sums = await store.transact((tx) => {
       for (const by of [1, 2, 3]) tx.do(op.increment('app/steps/count', by));
-      return Promise.all([1, NaN, 2, 3].map((by) => tx.update(sum, (old) => old + by).catch(() => 'refused')));
+      return Promise.all([1, 2, 3].map((by) => tx.update(sum, (old) => old + by)));
     });
     const after = await store.kv.getMany(['app/steps/sum', 'app/steps/count']);
-    assert.deepEqual([sums, texts(after), after[0]?.lease], [[1, 'refused', 3, 6], '66', before?.lease]);
+    assert.deepEqual([sums, texts(after), after[0]?.lease], [[1, 3, 6], '66', before?.lease]);
   });
 
   test('a read without a guard sees the snapshot, and never repeats the function', async () => {

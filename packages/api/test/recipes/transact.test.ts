@@ -106,3 +106,17 @@ test('tx takes only what a typed value takes', async () => {
   const [typed, plain] = await store.transact((tx) => tx.getMany([account, 'account']));
   assert.deepEqual([typed?.owner, plain?.version], ['ada', 1]);
 });
+
+test('a failed update fails its transaction although nobody awaits it, and so does one inside its own change', async () => {
+  await using store = testStore();
+  const [from, to] = [store.value('a').json({ initial: 0 }), store.value('b').json({ initial: 0 })];
+  const unawaited = store.transact(async (tx) => {
+    tx.update(from, () => assert.fail('no money')).catch(() => {});
+    await tx.update(to, (old) => old + 5);
+    await tx.update(to, (old) => old + 5);
+  });
+  await assert.rejects(unawaited, /no money/);
+  const nested = store.transact((tx) => tx.update(to, () => tx.update(to, (old) => old + 1)));
+  await assert.rejects(nested, /of b is called inside its own change/);
+  assert.equal(await to.get(), 0);
+});

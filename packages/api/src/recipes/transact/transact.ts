@@ -133,6 +133,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
       const result = await this.#work(tx);
       // A forgotten `await`, as in `forEach(async ...)`, would otherwise commit half of the writes.
       if (!Tx.end(tx)) throw invalid(UNAWAITED);
+      Tx.checkUpdates(tx);
       return result;
     } finally {
       Tx.end(tx);

@@ -64,6 +64,9 @@ export class Tx {
   readonly #uses: KeyUses;
   /** The newest update() of each key. */
   readonly #updates = new Map<string, Promise<unknown>>();
+  /** The id of the key whose `change` is on the call stack. */
+  #changing: string | undefined;
+  #failedUpdate: { readonly error: unknown } | undefined;
   #pendingReads = 0;
   #hasEnded = false;
 
@@ -78,6 +81,11 @@ export class Tx {
   static end(tx: Tx): boolean {
     tx.#hasEnded = true;
     return tx.#pendingReads === 0;
+  }
+
+  /** Throws the error of a failed update. If nobody has awaited a refused debit, the credit would otherwise commit alone. @internal */
+  static checkUpdates(tx: Tx): void {
+    if (tx.#failedUpdate !== undefined) throw tx.#failedUpdate.error;
   }
 
   /** Reads one key. */
@@ -115,7 +123,7 @@ export class Tx {
   /**
    * Reads a typed value, writes the result of `change(old)` at the commit, and returns the new value. The key keeps its expiry, unless the
    * options set another. Updates of one key run in the order of their calls, also in `Promise.all()`. Rejects if the key does not exist
-   * and has no initial value.
+   * and has no initial value. A failed update fails the transaction, even if the function catches the error.
    */
   update<Input, Output, Absent>(
     value: Value<Input, Output, Absent>,
@@ -128,7 +136,15 @@ export class Tx {
       const make = checks.callback<(old: unknown) => unknown>()('change', change);
       const settings = checks.optionsOf('update', options, TX_PUT);
       checkLifetime(settings);
-      const run = (): Promise<unknown> => this.#update(typed, make, settings);
+      if (this.#changing === idOf(typed.key))
+        throw invalid(
+          `tx.update() of ${textOf(typed.key)} is called inside its own change, and would wait for itself: return the new value`,
+        );
+      const run = (): Promise<unknown> =>
+        this.#update(typed, make, settings).catch((error: unknown) => {
+          this.#failedUpdate ??= { error };
+          throw error;
+        });
       const updating = this.#updates.get(idOf(typed.key))?.then(run, run) ?? run();
       this.#updates.set(idOf(typed.key), updating);
       return updating as Promise<Output>;
@@ -169,7 +185,14 @@ export class Tx {
     const { key } = typed;
     const [own] = this.#writes.seenBy({ key });
     const [found] = (await this.#getMany([key], {})) as (KeyValue | undefined)[];
-    const { next, written } = await typed.changed(found, change);
+    const { next, written } = await typed.changed(found, (old) => {
+      this.#changing = idOf(key);
+      try {
+        return change(old);
+      } finally {
+        this.#changing = undefined;
+      }
+    });
     if (this.#writes.seenBy({ key })[0] !== own) {
       const advice = 'await the update first, or use tx.update() for both';
       throw invalid(`${textOf(key)} was written during its tx.update(), so one write would be lost: ${advice}`);
