@@ -159,16 +159,18 @@ browserTest(
 
 browserTest("one group's jobs are shown, retried and removed", async ({ t, store, open, mode }) => {
   const queue = store.queue('webhooks', { attempts: 1 });
-  await queue.addMany(['shop-7', 'shop-8', 'shop-7'].map((group) => ({ value: 'order.paid', group })));
+  await queue.addMany([HTML, 'shop-8', HTML].map((group) => ({ value: 'order.paid', group })));
   void queue.work(() => assert.fail('410 Gone'), { ttlMs, signal: signalOf(t) });
   await waitUntil(async () => (await queue.counts()).failed === 3, 'the jobs fail');
   await queue.pause();
   const page = await open('queues?name=webhooks');
   await page.getByRole('cell', { name: 'shop-8' }).waitFor();
-  await page.getByLabel('Show one group').fill('shop-7');
+  await page.getByLabel('Show one group').fill(HTML);
   await page.getByRole('cell', { name: 'shop-8' }).waitFor({ state: 'detached' });
   if (mode === 'plain') await checkAccessibility(page);
   await press(page, 'Retry all');
+  await page.getByText(`This applies only to the group ${HTML}`).waitFor();
+  await assertNoMarkup(page);
   await press(page, 'Retry 2 failed jobs');
   await page.getByText('No failed jobs in this group').waitFor();
   await page.getByRole('tab', { name: 'Waiting 2' }).click();
