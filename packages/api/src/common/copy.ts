@@ -8,33 +8,52 @@ function isPlain(value: unknown): value is Record<string, unknown> {
   return prototype === null || Object.getPrototypeOf(prototype) === null;
 }
 
+/** Whether a copy would lose something: a getter, a hidden field such as `toJSON`, or the state of a subclass of Array. */
+function isCustom(value: object): boolean {
+  // Array.prototype is itself an array, in every realm.
+  if (Array.isArray(value)) return !Array.isArray(Object.getPrototypeOf(value));
+  if (!isPlain(value)) return false;
+  return Object.getOwnPropertyNames(value).some((name) => {
+    const field = Object.getOwnPropertyDescriptor(value, name);
+    return field?.enumerable !== true || !('value' in field);
+  });
+}
+
+/** Returns a frozen value itself if no part of it can change, because programs compare constants with `===`. Otherwise freezes the copy. */
+function frozen(value: object, copy: object): object {
+  const isConstant =
+    (Array.isArray(value) || isPlain(value)) &&
+    Object.entries(copy).every(([field, item]) => Object.is(item, Reflect.get(value, field)));
+  return isConstant ? value : Object.freeze(copy);
+}
+
 /**
  * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. With
- * `keepsFrozen`, the copy of a frozen object is frozen too.
+ * `isFaithful`, frozen objects stay frozen, and constants and custom objects are shared too.
  */
 export function copyOf<Type>(
   value: Type,
-  keepsFrozen: boolean = false,
+  isFaithful: boolean = false,
   copies: Map<unknown, unknown> = new Map(),
 ): Type {
-  if (typeof value !== 'object' || value === null) return value;
+  if (typeof value !== 'object' || value === null || (isFaithful && isCustom(value))) return value;
   if (copies.has(value)) return copies.get(value) as Type;
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
   copies.set(value, copy);
   if (copy instanceof Map) {
-    for (const [key, item] of copy) copy.set(key, copyOf(item, keepsFrozen, copies));
+    for (const [key, item] of copy) copy.set(key, copyOf(item, isFaithful, copies));
   } else if (copy instanceof Set) {
     const items = [...copy];
     copy.clear();
-    for (const item of items) copy.add(copyOf(item, keepsFrozen, copies));
+    for (const item of items) copy.add(copyOf(item, isFaithful, copies));
   } else if (!(copy instanceof Uint8Array)) {
-    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, keepsFrozen, copies));
+    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, isFaithful, copies));
   }
   // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
   // copied twice.
   copies.delete(value);
-  return (keepsFrozen && Object.isFrozen(value) ? Object.freeze(copy) : copy) as Type;
+  return (isFaithful && Object.isFrozen(value) ? frozen(value, copy) : copy) as Type;
 }
 
 function shallowCopyOf(value: object): object | undefined {

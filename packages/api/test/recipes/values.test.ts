@@ -35,6 +35,21 @@ test('callers cannot mutate an initial value or a default', async () => {
   }
 });
 
+test("a transform's constants and custom objects are not copied", async () => {
+  const store = testStore();
+  await store.kv.put('v', '1');
+  const outputs = [
+    Object.freeze({ plan: 'pro', features: Object.freeze(['mail']) }),
+    Object.defineProperty({}, 'total', { get: () => 1, enumerable: true }),
+    Object.defineProperty({}, 'toJSON', { value: () => 1 }),
+    new (class extends Array {})(),
+  ];
+  for (const output of outputs) {
+    const schema = n.transform(() => ({ output }));
+    assert.equal((await store.value('v', schema).get())?.output, output);
+  }
+});
+
 test('an initial value is an output of its schema', async () => {
   const store = testStore();
   const schema = z.object({ n: n.min(1), d: n.default(1) });
