@@ -139,6 +139,14 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
+/** @internal Extends an error's message in place. The error thus keeps its class, which differs between stores. */
+export function withDetail(error: StoreError, detail: string): StoreError {
+  const { message, stack } = error;
+  error.message = `${message}: ${detail}`;
+  if (typeof stack === 'string') error.stack = stack.replace(message, () => error.message);
+  return error;
+}
+
 /** Returns the error of a step that follows a write. The step's own error would say that nothing was written. */
 export function afterWrite(written: string, cause: unknown): StoreError {
   const code = cause instanceof StoreError ? cause.code : 'outcome-unknown';

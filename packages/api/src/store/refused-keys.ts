@@ -1,20 +1,16 @@
 /** Finds the key for which a store has refused a transaction. etcd's errors name none. */
 import { contains, type Span } from '../arguments/key-order.js';
-import { StoreError } from '../common/errors.js';
+import { StoreError, withDetail } from '../common/errors.js';
 import { listed, textOfId } from '../common/key-texts.js';
 import { idOf } from '../common/octets.js';
 import type { Operation } from './backend.js';
 import { spansChangedBy } from './markers.js';
 
-/** Adds the key to the error's message, and returns the error. The error keeps its class, which differs between stores. */
+/** Adds the key to the error's message, and returns the error. */
 export function withRefusedKey(error: unknown, ...branches: readonly (readonly Operation[])[]): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
-  const { message, stack } = error;
-  const detail = detailOf(message, branches);
-  if (detail === undefined) return error;
-  error.message = `${message}: ${detail}`;
-  if (typeof stack === 'string') error.stack = stack.replace(message, () => error.message);
-  return error;
+  const detail = detailOf(error.message, branches);
+  return detail === undefined ? error : withDetail(error, detail);
 }
 
 function detailOf(message: string, branches: readonly (readonly Operation[])[]): string | undefined {

@@ -87,6 +87,13 @@ test("no reader of a typed value gets the schema's own default object", async ()
   }
 });
 
+test('a deadline during the commit says that the transaction may have committed', async () => {
+  await using store = testStore({ seed: 1, delayMs: 1_000 });
+  const late = store.transact((tx) => tx.put('a', '1'), { deadlineMs: 1 });
+  const expected = { kind: 'outcome-unknown', code: 'timeout', message: /may have committed.*`once`/ };
+  await Promise.all([assert.rejects(late, expected), store.clock.advance(5_000)]);
+});
+
 test('tx takes only what a typed value takes', async () => {
   await using store = testStore();
   const account = store.value('account', z.object({ owner: z.string(), cents: z.number() }));

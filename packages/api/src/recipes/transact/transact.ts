@@ -5,7 +5,7 @@
 import { checks } from '../../arguments/kinds.js';
 import { type Bounds, bounded, budget } from '../../common/bounds.js';
 import { CONFLICT, isOutOfTime, type OptimisticWrite } from '../../common/contention.js';
-import { invalid, isTooLarge, messageOf, StoreError } from '../../common/errors.js';
+import { invalid, isTooLarge, messageOf, StoreError, withDetail } from '../../common/errors.js';
 import { jsonOf } from '../../common/json.js';
 import { listed, textOfId } from '../../common/key-texts.js';
 import { BasicStore } from '../../store/basic-store.js';
@@ -33,6 +33,7 @@ type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
 const DEADLINE_MS = 10_000;
 const UNAWAITED =
   "the transaction's function has ended before one of its reads, so nothing was written through tx: await every read and update";
+const IN_DOUBT = 'the transaction may have committed, so repeat it only if both calls have the same `once` id';
 
 /** Implements Store.transact(). */
 export async function transact<Result>(
@@ -157,6 +158,8 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     try {
       return await BasicStore.writesOf(this.#store).run(transaction, { ...this.#guards, ...this.left() });
     } catch (cause) {
+      if (cause instanceof StoreError && cause.outcome === 'unknown' && isOutOfTime(cause, this.left()))
+        throw withDetail(cause, IN_DOUBT);
       if (!isTooLarge(cause)) throw withRefusedKey(cause, transaction.success);
       const size = `it has read ${transaction.compare.length} keys and ranges, and has ${transaction.success.length} writes`;
       const allowed =
