@@ -3,12 +3,16 @@ import assert from 'node:assert/strict';
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { type TestContext, test } from 'node:test';
+import { after, test } from 'node:test';
 import { type OpenOptions, open, putOf } from '../../src/index.js';
 
+// The directories go after all members have closed, because an open member would write its files again.
+const root = mkdtempSync(join(tmpdir(), 'quorate-users-'));
+after(() => rmSync(root, { recursive: true }));
+const newFolder = (): string => mkdtempSync(join(root, 'data-'));
+
 test('the calls of the own process need no user, unless they are made as one', async (t) => {
-  const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
-  t.after(() => rmSync(dir, { recursive: true }));
+  const dir = newFolder();
   let member = await open({ dir });
   t.after(() => member.close());
   const { auth } = member;
@@ -48,14 +52,8 @@ const AUTH = {
   users: [{ name: 'ánna', roles: ['worker'] }],
 } as const;
 
-function folderFor(t: TestContext): string {
-  const dir = mkdtempSync(join(tmpdir(), 'quorate-users-'));
-  t.after(() => rmSync(dir, { recursive: true }));
-  return dir;
-}
-
-test('open({ auth }) changes only what differs from the declaration', async (t) => {
-  const dir = folderFor(t);
+test('open({ auth }) changes only what differs from the declaration', async () => {
+  const dir = newFolder();
   const revisionWith = async (rootPassword: string): Promise<number> => {
     const member = await open({ dir, auth: { ...AUTH, rootPassword } });
     try {
@@ -72,8 +70,8 @@ test('open({ auth }) changes only what differs from the declaration', async (t) 
   assert.equal(await revisionWith('second'), revision + 1);
 });
 
-test('members that open at once may declare the same users, and a signal ends the wait for a quorum', async (t) => {
-  const dir = folderFor(t);
+test('members that open at once may declare the same users, and a signal ends the wait for a quorum', async () => {
+  const dir = newFolder();
   const placeOf = (name: string): OpenOptions => ({ dir: join(dir, name), name, peer: { listen: 'localhost:0' } });
   const first = await open(placeOf('a'));
   const others = await Promise.all(
@@ -87,8 +85,8 @@ test('members that open at once may declare the same users, and a signal ends th
   await assert.rejects(open({ ...placeOf('b'), auth: AUTH, signal: AbortSignal.timeout(200) }), { code: 'stopped' });
 });
 
-test('a wrong declaration is refused without showing a password', async (t) => {
-  const dir = folderFor(t);
+test('a wrong declaration is refused without showing a password', async () => {
+  const dir = newFolder();
   const permissions = [{}, { key: '' }, { key: 'a', prefix: 'a' }, { prefix: 'a', to: 'b' }, { from: 'b', to: 'a' }];
   const users = [{ anna: '4711' }, ['anna:4711'], [{ name: 'root' }], [{ name: 'anna', roles: ['missing'] }]];
   for (const auth of [
@@ -106,7 +104,7 @@ test('a wrong declaration is refused without showing a password', async (t) => {
 });
 
 test('names, and the size of all users and roles, are limited', async (t) => {
-  const member = await open({ dir: folderFor(t), auth: AUTH });
+  const member = await open({ dir: newFolder(), auth: AUTH });
   t.after(() => member.close());
   await member.ready();
   const { auth } = member;
@@ -129,7 +127,7 @@ test('names, and the size of all users and roles, are limited', async (t) => {
 });
 
 test('a user gets the value that a put has computed', async (t) => {
-  const member = await open({ dir: folderFor(t), auth: AUTH });
+  const member = await open({ dir: newFolder(), auth: AUTH });
   t.after(() => member.close());
   await member.ready();
   const put = { ...putOf('n', Buffer.from('7')), update: { computation: 'increment', ttlMs: 0 } } as const;
