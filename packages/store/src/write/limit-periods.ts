@@ -39,7 +39,7 @@ import { bucketPeriod, storedBucket } from './take-token.js';
 /** Most periods of a name, and most keys of a window, that the search for a countdown visits. */
 const VISITED_MAX = 16;
 
-/** What the leader knows when it proposes a check. */
+/** The leader's state at the moment when it proposes a check. */
 export interface LimitState {
   readonly store: { readonly keyspace: Keyspace; lease(lease: LeaseId): LeaseInfo | undefined };
   /** The cluster time. */
