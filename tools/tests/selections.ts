@@ -48,6 +48,7 @@ export const ALONE = [
   'client/test/watch.',
   '/other-systems.',
   '/hung-disk.',
+  '/stale-names.',
   'test/member/process.',
   '/deploy/',
   // These files shorten the pages of every worker in their process.

@@ -28,6 +28,7 @@ import {
 import type { JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
 import { AcceptingHandshake, type Received } from './proof.js';
+import { remoteIp } from './sockets.js';
 
 /** A one-byte acknowledgement that tells the sender its data is arriving. */
 const RECEIPT: Uint8Array = new Uint8Array([0x06]);
@@ -62,6 +63,7 @@ export class TcpInbound {
   readonly #timer: NodeJS.Timeout;
   /** host:port of the other end. */
   readonly remoteAddress: string;
+  readonly remoteIp: string | undefined;
   /** The data directories that the peer knows, from its hello or a later frame. */
   marks: readonly DirectoryMark[] = [];
   /** This member's marks when they were last compared with the peer's. */
@@ -81,6 +83,7 @@ export class TcpInbound {
     this.#options = options;
     this.#socket = socket;
     this.remoteAddress = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
+    this.remoteIp = remoteIp(socket);
     this.#parser = new FrameParser(platform, limits.frameBytesMax);
     this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
     const handshake = new AcceptingHandshake(options, options.versions);

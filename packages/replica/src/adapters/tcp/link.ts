@@ -19,7 +19,7 @@
  *
  * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
  * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
- * intended peer just counts as unreachable.
+ * intended peer just counts as unreachable. If the peer's name does not lead to the peer, the link also dials back (tcp/dial-back.ts).
  */
 
 import type { Socket } from 'node:net';
@@ -32,6 +32,7 @@ import type { RandomStream } from '../../seams/random.js';
 import type { Tracer } from '../../seams/trace.js';
 import { commonVersion, describeMismatch, nextOffer, type VersionRange } from '../../wire/versions.js';
 import { forget, later } from '../system/timers.js';
+import { DialBack, type DialBackOptions } from './dial-back.js';
 import { FrameQueue, frameBytes } from './frame-queue.js';
 import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
 import {
@@ -44,11 +45,15 @@ import {
 import { type JoinToken } from './join-token.js';
 import type { PeerCounters, TcpLimits } from './limits.js';
 import { DiallingHandshake } from './proof.js';
+import { remoteIp } from './sockets.js';
 
-export interface TcpLinkOptions {
+export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
   readonly peer: PeerAddress;
   readonly channel: Channel;
-  readonly dial: (address: string) => Socket;
+  /** Dials the peer's address. `ip` replaces the lookup of its name. */
+  readonly dial: (ip: string | undefined) => Socket;
+  /** Returns the IP address at which another link has reached the peer by dialling back, while that link is open. */
+  readonly provenIp: () => string | undefined;
   readonly token: JoinToken | undefined;
   readonly platform: Platform;
   readonly limits: TcpLimits;
@@ -74,12 +79,20 @@ export interface TcpLinkOptions {
 /** The errors of a dial to an address without a process. A dying process, or a proxy in front of it, accepts and then resets. */
 const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
+/** Sweeps without a receipt that a link survives after its peer has dialled in from another IP address. */
+const MOVED_SWEEPS = 2;
+
 type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
 
 export class TcpLink {
   readonly #options: TcpLinkOptions;
   readonly #queue: FrameQueue;
+  readonly #dialBack: DialBack;
   #state: LinkState = 'idle';
+  /** The IP address that replaced the peer's name in the latest dial, if any. */
+  #ip: string | undefined;
+  /** True if the peer has dialled in from another IP address since its last receipt. A machine that vanishes closes no connection. */
+  #mayHaveMoved = false;
   #socket: Socket | undefined;
   #timer: NodeJS.Timeout | undefined;
   #failures = 0;
@@ -99,6 +112,17 @@ export class TcpLink {
     this.#options = options;
     this.#queue = new FrameQueue(options.limits.queues[options.channel]);
     this.#offer = options.versions;
+    this.#dialBack = new DialBack({
+      callerIp: options.callerIp,
+      dial: options.dial,
+      timeoutMs: options.limits.handshakeTimeoutMs,
+      onConnected: (socket, ip) => this.#dialledBack(socket, ip),
+    });
+  }
+
+  /** The IP address at which this link is open, unless the peer's name led there. */
+  get provenIp(): string | undefined {
+    return this.open ? this.#ip : undefined;
   }
 
   get open(): boolean {
@@ -133,7 +157,33 @@ export class TcpLink {
    */
   dial(): void {
     if (this.#state !== 'idle' && this.#state !== 'waiting') return;
-    this.#dial(this.#options.versions);
+    // After a failed dial back, the name gets all its time. Otherwise a wrong IP address that connects faster would win every race.
+    const mayRace = this.#ip === undefined;
+    this.#dial(this.#options.versions, mayRace ? this.#options.provenIp() : undefined);
+    if (mayRace && this.#socket !== undefined) this.#dialBack.race(this.#socket);
+  }
+
+  /** Takes note that the peer has dialled in, and so runs: the link waits neither for its backoff nor for a dead address. */
+  called(): void {
+    const socket = this.#socket;
+    this.#dialBack.wrongIp = undefined;
+    if (socket === undefined) {
+      this.#ip = undefined;
+      if (!this.onDemand) this.dial();
+    } else if (this.open) {
+      const ip = this.#options.callerIp();
+      this.#mayHaveMoved = ip !== undefined && ip !== remoteIp(socket);
+    } else this.#dialBack.race(socket);
+  }
+
+  /** Continues on the socket of a dial back, unless the dial by name has connected first. */
+  #dialledBack(socket: Socket, ip: string): void {
+    if (this.#socket?.connecting === false) {
+      socket.destroy();
+      return;
+    }
+    this.#socket?.destroy();
+    this.#dial(this.#options.versions, ip, socket);
   }
 
   /** Skips the backoff to learn whether the peer's process is gone. Does so once per sweep, so that a bad link cannot cause a busy loop. */
@@ -143,13 +193,14 @@ export class TcpLink {
     this.dial();
   }
 
-  #dial(offer: VersionRange): void {
+  #dial(offer: VersionRange, ip: string | undefined, connected?: Socket): void {
     forget(this.#timer);
     this.#state = 'dialling';
     this.#offer = offer;
+    this.#ip = ip;
     let socket: Socket;
     try {
-      socket = this.#options.dial(this.#options.peer.address);
+      socket = connected ?? this.#options.dial(ip);
     } catch (error) {
       // Report the failure asynchronously: callers of send() and setPeers() do not expect reentrant callbacks.
       this.#timer = later(() => this.#fail((error as Error).message), 0).unref();
@@ -157,7 +208,7 @@ export class TcpLink {
     }
     this.#socket = socket;
     let reason = 'closed by the peer';
-    let isVacant = true;
+    let isVacant = ip === undefined;
     this.#timer = later(() => {
       reason = 'no response in time';
       isVacant = false;
@@ -179,6 +230,7 @@ export class TcpLink {
     socket.on('data', (chunk: Uint8Array) => {
       if (socket !== this.#socket) return;
       isVacant = false;
+      this.#mayHaveMoved = false;
       // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
       if (this.#state === 'open') this.#sweepsSilent = 0;
       else this.#answered(socket, handshake, chunk);
@@ -224,8 +276,9 @@ export class TcpLink {
     if (this.#sweepsSilent === 0) this.#failures = 0;
     this.#sweepsSilent += 1;
     this.#sweepsIdle += 1;
-    if (this.#sweepsSilent * limits.keepaliveMs > limits.silenceMs) {
-      socket.destroy(new Error(`silent for ${limits.silenceMs} ms`));
+    const silenceMs = this.#mayHaveMoved ? MOVED_SWEEPS * limits.keepaliveMs : limits.silenceMs;
+    if (this.#sweepsSilent * limits.keepaliveMs > silenceMs) {
+      socket.destroy(new Error(`silent for ${silenceMs} ms`));
       return;
     }
     this.#sendMarks(socket);
@@ -247,6 +300,7 @@ export class TcpLink {
     if (graceful) this.flush();
     const open = this.#state === 'open';
     this.#state = 'closed';
+    this.#dialBack.cancel();
     this.#options.counters.droppedFrames += this.#queue.clear();
     forget(this.#timer);
     const socket = this.#socket;
@@ -279,6 +333,7 @@ export class TcpLink {
   #opened({ speaks }: HandshakeAnswer, isExcused: boolean): void {
     forget(this.#timer);
     this.#state = 'open';
+    this.#dialBack.cancel();
     this.#version = commonVersion(this.#offer, speaks);
     this.#isExcused = isExcused;
     this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= SINCE.directoryMarkUpdates;
@@ -297,11 +352,13 @@ export class TcpLink {
   #dialAgain(socket: Socket, offer: VersionRange): void {
     this.#socket = undefined;
     socket.destroy();
-    this.#dial(offer);
+    this.#dial(offer, this.#ip);
   }
 
-  #refused(socket: Socket, { refusal, speaks }: HandshakeAnswer): void {
-    const reason = refusal ?? 'other-member';
+  #refused(socket: Socket, { refusal, speaks, from }: HandshakeAnswer): void {
+    const isStranger = this.#ip !== undefined && from !== this.#options.peer.id;
+    if (isStranger) this.#dialBack.wrongIp = this.#ip;
+    const reason = isStranger || refusal === undefined ? 'other-member' : refusal;
     this.#socket = undefined;
     socket.destroy();
     // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
@@ -321,6 +378,7 @@ export class TcpLink {
       return;
     }
     // Keep the queued frames and reconnect soon: a lost connection usually means that the peer is restarting.
+    this.#ip = undefined;
     this.#options.counters.disconnects += 1;
     const { trace, peer, channel } = this.#options;
     trace.event('network.disconnected', { peer: peer.id, channel, reason });
@@ -338,6 +396,7 @@ export class TcpLink {
     const { trace, peer, channel } = this.#options;
     trace.event('network.dial-failed', { peer: peer.id, channel, address: peer.address, reason, dropped });
     this.#pause();
+    if (this.#ip === undefined) this.#dialBack.start();
     this.#options.onUnreachable();
   }
 
@@ -360,6 +419,7 @@ export class TcpLink {
 
   #becomeIdle(socket: Socket): void {
     this.#state = 'idle';
+    this.#ip = undefined;
     this.#socket = undefined;
     socket.destroySoon();
   }

@@ -29,7 +29,15 @@ import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalRe
 import { TcpInbound, type TcpInboundOptions } from './inbound.js';
 import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './limits.js';
 import { TcpLink } from './link.js';
-import { formatAddress, type HostPort, listenAt, parseAddress, plainTransport, type Transport } from './sockets.js';
+import {
+  formatAddress,
+  type HostPort,
+  hasName,
+  listenAt,
+  parseAddress,
+  plainTransport,
+  type Transport,
+} from './sockets.js';
 
 export interface TcpNetworkOptions {
   readonly listenHost: string;
@@ -250,12 +258,14 @@ export class TcpNetwork implements Network {
   }
 
   #link(peer: Peer, channel: Channel): TcpLink {
-    const { id } = peer.address;
+    const { id, address } = peer.address;
     const { platform, clusterId, memberId } = this.#options;
     const link = new TcpLink({
       peer: peer.address,
       channel,
-      dial: (address) => this.#transport.dial(address),
+      dial: (ip) => this.#transport.dial(address, ip),
+      callerIp: () => (hasName(address) ? this.#newestFrom(id)?.remoteIp : undefined),
+      provenIp: () => peer.links.get('control')?.provenIp,
       token: this.#transport.token,
       platform,
       limits: this.#limits,
@@ -264,8 +274,8 @@ export class TcpNetwork implements Network {
       versions: this.#versions,
       marks: () => this.#marks,
       hello: (speaks, marks) => {
-        const address = helloAddress(this.#options.presentAddress?.() ?? this.#address);
-        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address, marks });
+        const own = helloAddress(this.#options.presentAddress?.() ?? this.#address);
+        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address: own, marks });
       },
       onUnreachable: () => this.#input?.unreachable(id),
       onLost: () => this.#probe(id),
@@ -289,8 +299,11 @@ export class TcpNetwork implements Network {
 
   /** Whether a connection from the peer is open. Without one, no late frame of a dead leader can undo the sign of its death. */
   #hearsFrom(id: number): boolean {
-    for (const { hello } of this.#inbound) if (hello?.from === id) return true;
-    return false;
+    return this.#newestFrom(id) !== undefined;
+  }
+
+  #newestFrom(id: number): TcpInbound | undefined {
+    return [...this.#inbound].findLast(({ hello }) => hello?.from === id);
   }
 
   #accept(socket: Socket): void {
@@ -387,9 +400,7 @@ export class TcpNetwork implements Network {
     const counters = this.#countersOf(hello.from);
     const own = hello.marks?.find(({ id }) => id === hello.from);
     this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest, own?.mark);
-    // The peer has just connected, which shows that it is up. Dial the peer now instead of waiting out the backoff.
-    const peer = this.#peers.get(hello.from);
-    if (peer !== undefined) for (const link of peer.links.values()) dialUnlessOnDemand(link);
+    for (const link of this.#peers.get(hello.from)?.links.values() ?? []) link.called();
     return counters;
   }
 

@@ -1,6 +1,7 @@
 /** Creates the plain TCP sockets between members. See tls/peer-sockets.ts for the TLS equivalent. */
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { connect, createServer, isIP, type LookupFunction, type Server, type Socket } from 'node:net';
 import { sharedLookup } from '@quorate/api/node/lookups';
+import { next } from '../system/timers.js';
 import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';
 import type { PeerSchemes } from './peer-schemes.js';
@@ -12,8 +13,11 @@ export interface HostPort {
 
 /** How members connect to each other. */
 export interface Transport {
-  /** Connects to host:port, buffering writes until the connection is open. Throws a RangeError if the address is invalid. */
-  dial(address: string): Socket;
+  /**
+   * Connects to host:port, buffering writes until the connection is open. `ip` replaces the lookup of the host's name. Throws a RangeError
+   * if the address is invalid.
+   */
+  dial(address: string, ip?: string): Socket;
   /** Creates a server without starting to listen. */
   server(onSocket: (socket: Socket) => void, connectionsMax: number): Server;
   /** Whether outbound connections begin with a TLS handshake. */
@@ -47,11 +51,32 @@ export function formatAddress({ host, port }: HostPort): string {
  * When dialling an unused local port, the kernel may pick that same port as the source, so the socket connects to itself. This function
  * resets a self-connection, because a normal close would leave the port blocked for a minute.
  */
-export function dialSocket(address: string): Socket {
+export function dialSocket(address: string, ip?: string): Socket {
   const { host, port } = parseAddress(address);
-  const socket = connect({ host, port, noDelay: true, lookup: sharedLookup });
+  const socket = connect({ host, port, noDelay: true, lookup: lookupOf(ip) });
   socket.once('connect', () => resetIfOwn(socket, address));
   return socket;
+}
+
+/** Returns a lookup that finds `ip` for every name, or the system's lookup if there is no `ip`. */
+export function lookupOf(ip: string | undefined): LookupFunction {
+  if (ip === undefined) return sharedLookup;
+  const family = isIP(ip);
+  return (_name, { all }, found) => next(() => found(null, all === true ? [{ address: ip, family }] : ip, family));
+}
+
+/** Whether `address` is valid, and its host is a name rather than an IP address. */
+export function hasName(address: string): boolean {
+  try {
+    return isIP(parseAddress(address).host) === 0;
+  } catch {
+    return false;
+  }
+}
+
+/** The IP address of a socket's other end. A listener on `::` reports IPv4 addresses with a prefix, which is left out. */
+export function remoteIp({ remoteAddress }: Socket): string | undefined {
+  return remoteAddress?.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
 export function resetIfOwn(socket: Socket, address: string): void {

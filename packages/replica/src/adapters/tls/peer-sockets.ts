@@ -6,13 +6,12 @@
  */
 import { isIP, type Server, type Socket } from 'node:net';
 import { connect } from 'node:tls';
-import { sharedLookup } from '@quorate/api/node/lookups';
 import { RareReports } from '../system/rare-reports.js';
 import { forget, later } from '../system/timers.js';
 import type { JoinToken } from '../tcp/join-token.js';
 import { TCP_LIMITS } from '../tcp/limits.js';
 import type { PeerSchemes } from '../tcp/peer-schemes.js';
-import { dialSocket, parseAddress, resetIfOwn, socketServer, type Transport } from '../tcp/sockets.js';
+import { dialSocket, lookupOf, parseAddress, resetIfOwn, socketServer, type Transport } from '../tcp/sockets.js';
 import { TlsAcceptor } from './acceptor.js';
 import type { TlsCredentials } from './credentials.js';
 import { tlsReason } from './errors.js';
@@ -59,17 +58,19 @@ export class TlsTransport implements Transport {
     this.#dialled = new RevocableConnections({ credentials }, (socket) => socket.destroy(new Refusal(REVOKED)));
   }
 
-  dial(address: string): Socket {
+  dial(address: string, ip?: string): Socket {
     const { options, dialling } = this.#credentials;
     const mayFallBack = options.plain === 'allowed' && this.schemes?.at(address) !== 'https';
-    if (mayFallBack && this.#plain.has(address)) {
-      const socket = dialSocket(address);
-      socket.once('close', () => this.#plain.delete(address));
+    // A failed handshake at `ip` must not make the next dial by name a plain one, nor the reverse.
+    const route = `${address} ${ip ?? ''}`;
+    if (mayFallBack && this.#plain.has(route)) {
+      const socket = dialSocket(address, ip);
+      socket.once('close', () => this.#plain.delete(route));
       return socket;
     }
     const { host, port } = parseAddress(address);
     const socket = connect({
-      lookup: sharedLookup,
+      lookup: lookupOf(ip),
       host,
       port,
       // Send SNI only for host names, because SNI does not allow IP addresses.
@@ -91,7 +92,7 @@ export class TlsTransport implements Transport {
     socket.once('error', (error) => {
       const isRefused = error instanceof Refusal;
       if (!isConnected || (socket.authorized && !isRefused)) return;
-      if (mayFallBack && !isRefused) this.#plain.add(address);
+      if (mayFallBack && !isRefused) this.#plain.add(route);
       // Report the error even if plain TCP still works, because the same error will break the connection when TLS becomes mandatory.
       const reason = tlsReason(error);
       if (isAboutTls(error) && this.#reports.passes(`${address} ${reason}`)) this.#events.failed(address, reason);
