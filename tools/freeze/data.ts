@@ -22,7 +22,7 @@ const BACKUP_URL = 'file:///proc/self/cwd/backup';
 
 /** Leaves a kept result, and two groups whose jobs were added in another order than that of their ids. */
 async function fillGroups(app: ClientStore, name: string): Promise<void> {
-  const queue = app.queue(name, { keepDoneMs: CENTURY_MS });
+  const queue = app.queue(name, { keepDoneMs: CENTURY_MS, rememberMs: CENTURY_MS / 2 });
   const stop = new AbortController();
   const working = queue.work(() => 'the result', { signal: stop.signal });
   await queue.add('kept', { id: 'kept', group: 'a' });

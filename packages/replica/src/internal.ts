@@ -3,6 +3,7 @@
 export { idsOf, restoredToken, type StaticIds } from './adapters/system/member-ids.js';
 export { hashPassword, isPassword, PasswordsBusyError } from './adapters/system/passwords.js';
 export { nodePlatform } from './adapters/system/platform.js';
+export { systemCalendar } from './adapters/system/system.js';
 export { type Beginning, type Booted, type BootOptions, boot } from './core/boot/boot.js';
 export {
   type BootAnswer,

@@ -7,7 +7,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type ClientStore, connect, type Queue } from '@quorate/client';
 import { type MemberStore, open } from '@quorate/replica';
-import { VERSIONS } from '@quorate/replica/internal';
+import { systemCalendar, VERSIONS } from '@quorate/replica/internal';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';
@@ -78,6 +78,13 @@ for (const version of frozenVersions('data')) {
           assert.equal((await store.kv.get(`${at}key`, { revision }))?.value.toString(), 'first');
         }
       });
+    });
+
+    // A key's TTL runs while the files lie in the repository, so a short one would fail these tests only after the freeze.
+    it('the data directory is still whole in twenty years', async (t) => {
+      const site = new Site(t, version, 'plain');
+      t.mock.method(systemCalendar, 'dateMs', () => Date.now() + CENTURY_MS / 5);
+      assert.deepEqual(await site.member('data', momentOf), site.expected.latest);
     });
 
     it("today's server takes the data directory's passwords, and its recipes go on", async (t) => {
