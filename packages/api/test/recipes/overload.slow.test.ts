@@ -228,3 +228,29 @@ test('a burst that ends a millisecond before its deadline is served whole', asyn
     assert.equal(await within(neededMs + 1), neededMs);
   }
 });
+
+// The random gaps change a single burst by up to a third, so the test compares the mean of eight.
+for (const [accounts, releasedMs] of [
+  [10, 2_564],
+  [30, 1_199],
+] as const) {
+  test(`a burst of transfers between ${accounts} accounts takes no longer than in release 0.8.0`, async () => {
+    let meanMs = 0;
+    for (let seed = 1; seed <= 8; seed++) {
+      await using store = testStore({ seed, delayMs: 10 });
+      let drawn = seed * 7_919;
+      const transfers = Array.from({ length: 200 }, () => {
+        const keys = new Set<string>();
+        while (keys.size < 2) {
+          drawn = (drawn * 48_271) % 2_147_483_647;
+          keys.add(`k${drawn % accounts}`);
+        }
+        return count(store, ...keys);
+      });
+      const { kind, tookMs } = await settled(store, endingOf(store, Promise.all(transfers)));
+      assert.equal(kind, 'ok');
+      meanMs += tookMs / 8;
+    }
+    assert.ok(meanMs <= releasedMs, `${meanMs} ms`);
+  });
+}
