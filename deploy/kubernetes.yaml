@@ -7,9 +7,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 spec:
   podSelector:
     matchLabels:
@@ -38,9 +38,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 spec:
   maxUnavailable: 1
   selector:
@@ -58,9 +58,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 automountServiceAccountToken: false
 ---
 # Source: quorate/templates/scripts.yaml
@@ -71,9 +71,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 data:
   leave.mjs: |
     // Runs in a pod before it stops. If the StatefulSet is to have fewer pods than before, the member of this one leaves the cluster first:
@@ -199,9 +199,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 data:
   live.env: |
     # The chart's value liveSettings.
@@ -215,9 +215,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 rules:
   # To see how many pods there are to be.
   - apiGroups: [apps]
@@ -233,9 +233,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
   kind: Role
@@ -255,9 +255,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
     app.kubernetes.io/component: client
 spec:
   type: ClusterIP
@@ -279,9 +279,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 spec:
   clusterIP: None
   publishNotReadyAddresses: true
@@ -304,9 +304,9 @@ metadata:
   labels:
     app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.8.0"
+    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
-    helm.sh/chart: quorate-0.8.0
+    helm.sh/chart: quorate-0.9.0
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -324,9 +324,9 @@ spec:
       labels:
         app.kubernetes.io/name: quorate
         app.kubernetes.io/instance: quorate
-        app.kubernetes.io/version: "0.8.0"
+        app.kubernetes.io/version: "0.9.0"
         app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.8.0
+        helm.sh/chart: quorate-0.9.0
         app.kubernetes.io/component: member
     spec:
       serviceAccountName: quorate
@@ -359,7 +359,7 @@ spec:
               app.kubernetes.io/component: member
       containers:
         - name: quorate
-          image: quorate:0.8.0
+          image: quorate:0.9.0
           imagePullPolicy: IfNotPresent
           args:
             - serve

@@ -258,6 +258,20 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(await store.leases.keepAliveOnce(b ?? 0n), 600);
   });
 
+  test('keys that a transaction puts again with one ttlMs share a new lease', async () => {
+    const { store } = opened();
+    const keys = ['app/later/a', 'app/later/b', 'app/later/c'];
+    await store.kv.put('app/later/b', '', { ttlMs: 500_000 });
+    for (const ttlMs of [600_000, 700_000]) {
+      await store.transact((tx) => {
+        for (const key of keys) tx.put(key, '', { ttlMs });
+      });
+      const [lease = 0n, ...others] = (await store.kv.getMany(keys)).map((entry) => entry?.lease);
+      assert.deepEqual(others, [lease, lease]);
+      assert.equal(await store.leases.keepAliveOnce(lease), ttlMs / 1000);
+    }
+  });
+
   test('misuse of a transaction is named, and writes nothing', async () => {
     const { store } = opened();
     const stop = new AbortController();

@@ -124,6 +124,7 @@ export class Store extends LeaseQueries {
     const control = new Control(platform, keyspace.leases, state, rights);
     super(control);
     this.#control = control;
+    if (options.sharesKeyLeases === true) control.sharedKeyLeasesSince = 0;
     this.#platform = platform;
     this.#plainPut = new PlainPutReader(platform);
     this.keyspace = keyspace;

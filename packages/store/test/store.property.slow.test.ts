@@ -285,7 +285,7 @@ test('[K1] [K2] [K3] [K4] [K5] the store behaves as the model through random com
   fc.assert(
     fc.property(
       fc.array(anyStep, { maxLength: 60, size: 'max' }),
-      fc.constantFrom(1, 3, 5),
+      fc.constantFrom(1, 3, 5, 8),
       (steps, clusterVersion) => {
         const run = new Run(clusterVersion);
         for (const step of steps) run.step(step);

@@ -61,7 +61,8 @@ export class Standalone implements BareMember {
   readonly cluster: Cluster;
   readonly stopped: Promise<Error | undefined>;
   readonly door: MemberDoor;
-  readonly #store: Store = new Store(nodePlatform, { collectEvents: false });
+  /** The store begins at the first cluster version, where a renewed lease ends exactly after its TTL, as users' tests expect. */
+  readonly #store: Store = new Store(nodePlatform, { collectEvents: false, sharesKeyLeases: true });
   readonly #watches: WatchHub;
   readonly #counters: ReplicaCounters = zeroCounters();
   readonly #nowMs: () => number;

@@ -74,6 +74,9 @@ export const SINCE = {
   forceRecords: 7,
   /** The published generation of a `file://` backup's directory. */
   backupGenerations: 7,
+
+  /** One lease for the keys that a transaction puts with one TTL, even if they have had leases of their own. */
+  sharedKeyLeases: 8,
 } as const;
 
 /** The version of a newly created cluster, which has none of these features. */

@@ -1,6 +1,8 @@
 /** The settings of a store, and the prices of its work, in bytes of log (see write/cost.ts). */
 
 export interface StoreOptions {
+  /** Enables SINCE.sharedKeyLeases at any cluster version. Only for a store that no other member must equal. */
+  readonly sharesKeyLeases?: boolean;
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
   /**

@@ -409,6 +409,8 @@ class Run {
   /** Leases from which a put or a single-key delete has detached a key. */
   readonly left: Set<LeaseId> = new Set();
   readonly #putKeys = new Set<string>();
+  /** The id for a new lease that each of the command's puts gives. */
+  readonly #newLeases: LeaseId[] = [];
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
 
@@ -451,6 +453,7 @@ class Run {
       this.#model.checkNestedRevision(operation);
     } else if (operation.kind === 'put' && kind === 'put') {
       this.#checkPut(operation, depth);
+      if (operation.update !== undefined) this.#newLeases.push(operation.lease);
     }
   }
 
@@ -513,7 +516,8 @@ class Run {
     };
     const own = before && (this.leases.get(before.lease) ?? leases.get(before.lease));
     const isAlone = [...this.state].every(([other, item]) => other === key || item.lease !== own?.lease);
-    if (own?.ttlMs !== undefined && isAlone) {
+    const isShared = this.#model.clusterVersion >= 8 && this.#newLeases.filter((id) => id === lease).length > 1;
+    if (own?.ttlMs !== undefined && isAlone && !isShared) {
       this.leases.set(own.lease, lasting(own.lease));
       return own.lease;
     }

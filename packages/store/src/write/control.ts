@@ -78,6 +78,7 @@ export interface ControlState {
 export class Control {
   readonly leases: LeaseTable;
   clusterVersion: number;
+  sharedKeyLeasesSince: number = SINCE.sharedKeyLeases;
   /** Cluster time, in milliseconds. */
   timeMs: number;
   /** See ControlState.date. */

@@ -32,7 +32,8 @@ export function grantRefusal(
 
 /**
  * Returns the lease of a key after a put with an update. For a new time to live, the key's current lease is renewed if it is a TTL lease
- * with no other keys. Otherwise the key gets a lease with the id given in the operation.
+ * with no other keys. Otherwise the key gets a lease with the id given in the operation. It always does with `isShared`, which says that
+ * another put of the transaction gives that id too.
  *
  * `head` must be what tree.locate() has just returned for the key. The tree is at that position afterwards too.
  */
@@ -43,6 +44,7 @@ export function updatedLease(
   head: Version,
   keyTimeMs: number,
   undo?: LeaseUndo[],
+  isShared: boolean = false,
 ): LeaseId {
   const { leases, record } = keyspace;
   const isThere = head !== NO_VERSION && !isTombstone(head);
@@ -50,7 +52,7 @@ export function updatedLease(
   const present = isThere ? record.lease : NO_LEASE;
   if ((isThere && computation !== undefined) || ttlMs === 0) return present;
   const before = present === NO_LEASE ? undefined : leases.get(present);
-  if (before?.ttlMs !== undefined && isSole(keyspace, key, present)) {
+  if (!isShared && before?.ttlMs !== undefined && isSole(keyspace, key, present)) {
     undo?.push({ lease: present, before });
     leases.renew(lastingMs(present, ttlMs, keyTimeMs));
     return present;

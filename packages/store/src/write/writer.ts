@@ -64,7 +64,7 @@ export const COMPUTED_BYTES_MAX: number = 1.5 * 1024 * 1024;
 
 const NO_RANGES: readonly KeyRange[] = Object.freeze([]);
 
-type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion'>;
+type Time = Pick<Control, 'keyTimeMs' | 'leftMs' | 'clusterVersion' | 'sharedKeyLeasesSince'>;
 
 /** A value precomputed during validation, and the key version that it was computed from. */
 interface Computed {
@@ -119,6 +119,8 @@ export class KeyspaceWriter {
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
+  /** For the id of each such lease, whether several puts give it. */
+  #isShared: Map<LeaseId, boolean> | undefined;
   /**
    * True if a put may fail in the middle of a transaction: an earlier operation may delete the key that the put requires, or take the key
    * as the slot of a rate limit.
@@ -255,6 +257,10 @@ export class KeyspaceWriter {
     const { leases } = this.#keyspace;
     if (update === undefined) return leases.has(lease) ? undefined : refusal('lease-not-found');
     this.#grantsMax++;
+    if (this.#time.clusterVersion >= this.#time.sharedKeyLeasesSince) {
+      this.#isShared ??= new Map();
+      this.#isShared.set(lease, this.#isShared.has(lease));
+    }
     const code = grantRefusal(this.#keyspace, lease, this.#grantsMax, this.#time.clusterVersion);
     return code && refusal(code);
   }
@@ -398,7 +404,9 @@ export class KeyspaceWriter {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
       value = updated;
-      lease = updatedLease(keyspace, operation, operation.update, head, this.#time.keyTimeMs, this.#undo?.leases);
+      const { keyTimeMs } = this.#time;
+      const isShared = this.#isShared?.get(operation.lease);
+      lease = updatedLease(keyspace, operation, operation.update, head, keyTimeMs, this.#undo?.leases, isShared);
     }
     this.#changes++;
     const revision = this.#revision + 1;

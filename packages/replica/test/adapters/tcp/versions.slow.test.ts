@@ -131,18 +131,18 @@ describe('members of different releases', () => {
 
   test('without a common version report their versions and what to do', async () => {
     const present = await member(1);
-    const distant = await member(2, { versions: { lowest: 8, highest: 9 } });
+    const distant = await member(2, { versions: { lowest: 98, highest: 99 } });
     distant.network.setPeers([present]);
     present.network.setPeers([distant]);
     await waitUntil(() => present.log.refused.length > 0 && distant.log.refused.length > 0, 'both are refused');
     const speaks = `versions ${VERSIONS.lowest} to ${VERSIONS.highest}`;
     assert.equal(
       present.log.refused[0]?.why,
-      `this member speaks ${speaks}, the other one versions 8 to 9: start this member with the release that the other one runs`,
+      `this member speaks ${speaks}, the other one versions 98 to 99: start this member with the release that the other one runs`,
     );
     assert.equal(
       distant.log.refused[0]?.why,
-      `this member speaks versions 8 to 9, the other one ${speaks}: upgrade the other member`,
+      `this member speaks versions 98 to 99, the other one ${speaks}: upgrade the other member`,
     );
   });
 });

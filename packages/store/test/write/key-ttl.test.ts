@@ -1,0 +1,29 @@
+/** Tests which leases the keys get when a transaction puts them again with a TTL. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { platform, put } from '@quorate/testkit/common/store';
+import { Store } from '../../src/index.js';
+
+/** Applies a transaction for each list of keys, which gives its number as the id of a new lease. Returns the leases that are left. */
+function leasesAfter(clusterVersion: number, ...transactions: readonly string[][]): readonly bigint[] {
+  const store = new Store(platform);
+  store.raiseClusterVersion(clusterVersion);
+  for (const [at, keys] of transactions.entries()) {
+    const success = keys.map((key) =>
+      put(key, '', { lease: BigInt(at + 1), update: { computation: undefined, ttlMs: 5 } }),
+    );
+    store.apply({ operation: { kind: 'txn', compares: [], success, failure: [] }, limits: undefined, timeMs: 0 });
+  }
+  return store.leasesDue(5, 10);
+}
+
+test('keys that are put together give up their leases for a shared one, but a lone key renews its own', () => {
+  assert.deepEqual(leasesAfter(8, ['a', 'b'], ['a', 'b']), [2n]);
+  assert.deepEqual(leasesAfter(8, ['a'], ['b'], ['a', 'b']), [3n]);
+  assert.deepEqual(leasesAfter(8, ['a'], ['a']), [1n]);
+});
+
+test('at cluster version 7, the last key of a lease renews it, as at members of release 0.8.0', () => {
+  assert.deepEqual(leasesAfter(7, ['a', 'b'], ['a', 'b']), [1n, 2n]);
+  assert.deepEqual(leasesAfter(7, ['a'], ['b'], ['a', 'b']), [1n, 2n]);
+});
