@@ -1,12 +1,18 @@
 /** Writes the tables of etcd's flags in docs/operating/replacing-etcd.md. */
 import { etcdFlags } from '@quorate/cli/etcd-command/flags';
 import { code, prose, table } from './markdown.js';
+import { settingsOfFlag } from './settings.js';
 
 export function etcdFlagBlocks(): ReadonlyMap<string, string> {
   const supported = etcdFlags.filter(({ support }) => support === 'supported');
-  const rows = supported.map((flag) => [code(`--${flag.name}`), code(flag.default), prose(flag.remark)]);
+  const rows = supported.map((flag) => [
+    code(`--${flag.name}`),
+    code(flag.default),
+    prose(flag.remark),
+    settingsOfFlag(flag.name),
+  ]);
   return new Map([
-    ['supported-flags', table(['supported flag', "etcd's default", 'in Quorate'], rows)],
+    ['supported-flags', table(['supported flag', "etcd's default", 'in Quorate', 'instead of'], rows)],
     ['refused-flags', byReason('refused')],
     ['ignored-flags', byReason('ignored')],
   ]);

@@ -16,7 +16,7 @@ import { etcdFlagBlocks } from './etcd-flags.js';
 import { metricsBlock, metricsReport } from './metrics.js';
 import { pageCallsBlock } from './page-calls.js';
 import { routesReport } from './routes.js';
-import { settingsBlock, variablesReport } from './settings.js';
+import { settingBlocks, variablesReport } from './settings.js';
 
 /** Git may check files out with the line ends of Windows. */
 function textOf(file: string): string {
@@ -30,7 +30,7 @@ const blocks = new Map([
   ...etcdFlagBlocks(),
   ['error-codes', errorCodesBlock(entries)],
   ['command-line', commandLineBlock(commands)],
-  ['settings', settingsBlock()],
+  ...settingBlocks(),
   ['metrics', metricsBlock()],
   ['page-calls', pageCallsBlock()],
 ]);

@@ -1,4 +1,4 @@
-/** Writes the tables of docs/reference/settings.md, and the report of all environment variables. */
+/** Writes the manual's lists of settings, and the report of all environment variables. */
 import { etcdFlags } from '@quorate/cli/etcd-command/flags';
 import { type Setting, settings } from '@quorate/server/config';
 import { read, sources } from '../files.js';
@@ -19,12 +19,38 @@ const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Logging', /^QUORATE_LOG_|AUDIT/],
 ];
 
-export function settingsBlock(): string {
-  const sectionOf = ({ name }: Setting<unknown>): number =>
-    Math.max(
-      0,
-      SECTIONS.findIndex(([, names]) => names.test(name)),
-    );
+function sectionOf({ name }: Setting<unknown>): number {
+  const at = SECTIONS.findIndex(([, names]) => names.test(name));
+  return Math.max(0, at);
+}
+
+function namesWhere(holds: (setting: Setting<unknown>) => boolean): string {
+  return SETTINGS.filter(holds)
+    .map(({ name }) => code(name))
+    .join(', ');
+}
+
+export function settingBlocks(): ReadonlyMap<string, string> {
+  const live = SETTINGS.filter((setting) => setting.live).map(({ name, doc }) => [code(name), prose(doc)]);
+  const treatments = [
+    ['reads', namesWhere(({ etcd }) => etcd === undefined)],
+    ['reads only from `QUORATE_SETTINGS_FILE`', namesWhere((one) => one.etcd !== undefined && one.live === true)],
+    ['refuses', namesWhere(({ etcd }) => etcd === 'refused')],
+    ['ignores', namesWhere((one) => one.etcd === 'ignored' && one.live !== true)],
+  ];
+  return new Map([
+    ['settings', settingsBlock()],
+    ['live-settings', table(['setting', 'description'], live)],
+    ['etcd-settings', table(['`quorate-etcd`', 'settings'], treatments)],
+  ]);
+}
+
+/** Lists the settings whose place a flag of etcd takes. */
+export function settingsOfFlag(flag: string): string {
+  return namesWhere(({ etcd }) => etcd === `--${flag}`);
+}
+
+function settingsBlock(): string {
   const sections = SECTIONS.map(([title], at) => {
     const rows = SETTINGS.filter((setting) => sectionOf(setting) === at).map((setting) => {
       const { name, doc, kind, required } = setting;

@@ -5,7 +5,14 @@ export { type BackupConfig, backupOptions, backupSettings, checkBackupRelations 
 export type { CheckConfig } from './config/check-settings.js';
 export { formatDurationMs, parseDurationMs } from './config/duration.js';
 export { addressList, boolean, hostList, originList } from './config/kinds.js';
-export { type ConfigResult, joinedVariables, parseConfig, parseSettings, withSettingsFile } from './config/parse.js';
+export {
+  type ConfigResult,
+  joinedVariables,
+  parseConfig,
+  parseEtcdSettings,
+  parseSettings,
+  withSettingsFile,
+} from './config/parse.js';
 export { configJson, configTable } from './config/print.js';
 export { meaningOf, readingsOfPassword, withoutFileMarks } from './config/readings.js';
 export { declaresRoot } from './config/root-relations.js';
@@ -24,7 +31,6 @@ export {
 } from './config/settings.js';
 export { decodeLines, decodeSecret, decodeSettings, isDecoded, packingOf, TextFileError } from './config/text-file.js';
 export { checkTlsRelations } from './config/tls-relations.js';
-export type { UiConfig } from './config/ui-settings.js';
 export { bindProblem, type ListedMember, parseInitialCluster, parseUrls, type Url } from './config/urls.js';
 export { VARIABLES } from './config/variables.js';
 export { ETCD_DEFAULTS, type EtcdSettings, TXN_OPERATIONS_CEILING } from './etcd/common/settings.js';

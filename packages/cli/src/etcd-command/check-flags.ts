@@ -1,5 +1,5 @@
 /** Maps etcd's three corruption checks to Quorate's one comparison of the members. No flag turns that comparison off. */
-import { boolean, type CheckConfig, parseDurationMs } from '@quorate/server/config';
+import { boolean, type CheckConfig } from '@quorate/server/config';
 import type { EtcdFlagReader } from './reader.js';
 
 const GATES = ['InitialCorruptCheck', 'CompactHashCheck'] as const;
@@ -11,19 +11,14 @@ export function readChecks(reader: EtcdFlagReader, variables: Comparison): Compa
   const gates = readGates(reader);
   const isCompactChecked = gates.CompactHashCheck ?? reader.boolean('experimental-compact-hash-check-enabled');
   const intervalsMs = [
-    readInterval(reader, 'corrupt-check-time'),
-    isCompactChecked ? readInterval(reader, 'compact-hash-check-time') : 0,
+    reader.durationMs('corrupt-check-time'),
+    isCompactChecked ? reader.durationMs('compact-hash-check-time') : 0,
   ].filter((intervalMs) => intervalMs > 0);
   return {
     checkIntervalMs: intervalsMs.length === 0 ? variables.checkIntervalMs : Math.ceil(Math.min(...intervalsMs)),
     checkAtStart:
       (gates.InitialCorruptCheck ?? reader.boolean('experimental-initial-corrupt-check')) || variables.checkAtStart,
   };
-}
-
-/** Reads a flag that etcd 3.5 spells with `experimental-`. */
-function readInterval(reader: EtcdFlagReader, name: string): number {
-  return parseDurationMs(reader.text(reader.given(name) === undefined ? `experimental-${name}` : name)) ?? 0;
 }
 
 function readGates(reader: EtcdFlagReader): Gates {

@@ -9,24 +9,21 @@ import {
   ETCD_DEFAULTS,
   type EtcdOptions,
   formatDurationMs,
-  hostList,
   KEY_BYTES_CEILING,
   type ListedMember,
   type LogLevel,
   meaningOf,
-  originList,
   parseAddress,
   parseDurationMs,
+  parseEtcdSettings,
   parseInitialCluster,
   type Setting,
   settings,
   TXN_OPERATIONS_CEILING,
-  type UiConfig,
   type Url,
   VALUE_BYTES_CEILING,
 } from '@quorate/server/config';
 import type { FlagValues } from './arguments.js';
-import { readBackup } from './backup-variables.js';
 import { readChecks } from './check-flags.js';
 import { etcdFlags } from './flags.js';
 import { EtcdFlagReader, type Origins, type UrlDoubt } from './reader.js';
@@ -99,18 +96,29 @@ export function planServer(
     );
   }
   const limits = readLimits(reader);
-  const origins = readOrigins(reader);
+  // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the store.
+  const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
+  // Released members start with a wrong list of hosts, and use the default.
+  const hosts = readSetting(reader, settings.hosts, 'warn');
   const { authToken, bcryptCost } = readLogins(reader);
-  const variables = readFeatures(reader, env);
+  const variables = parseEtcdSettings({ env, readFile: reader.files.read }, reader);
+  const checks = readChecks(reader, variables);
   const logging = readLogging(reader);
   const { errors, warnings } = reader;
   const [client, ...moreClients] = addressesOf(urls.clients);
   const [peer, ...morePeers] = addressesOf(urls.peers);
   if (errors.length > 0 || client === undefined || peer === undefined) return { ok: false, errors, warnings };
   const config: Config = {
-    ...keyApiDefaults(),
-    ...times,
     ...variables,
+    ...checks,
+    ...times,
+    // The limits of the HTTP API at /key must fit etcd's keys and values.
+    keyBytesMax: KEY_BYTES_CEILING,
+    valueBytesMax: VALUE_BYTES_CEILING,
+    keysMax: 1_000_000_000,
+    // As in etcd, a threshold of 0 selects the default.
+    slowRequestMs: reader.durationMs('warning-unary-request-duration') || variables.slowRequestMs,
+    slowApplyMs: reader.durationMs('warning-apply-duration') || variables.slowApplyMs,
     serverAddress: client,
     advertiseAddress: advertisedClient(urls),
     raftStoreDir: dir,
@@ -122,7 +130,7 @@ export function planServer(
       Number.MAX_SAFE_INTEGER,
     ),
     origins,
-    hosts: readHosts(reader),
+    hosts,
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
     // Accept short and empty passwords, as etcd does.
@@ -139,20 +147,6 @@ export function planServer(
     member,
   };
   return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
-}
-
-/** Reads the settings of the features that have few of etcd's flags, or none. */
-function readFeatures(reader: EtcdFlagReader, env: Environment): Partial<Config> {
-  return {
-    ...readMember(reader, env),
-    ...readPage(reader, env),
-    ...readBackup(reader, env),
-    ...readDiagnosis(reader, env),
-    ...readChecks(reader, {
-      checkIntervalMs: readVariable(reader, env, settings.checkIntervalMs) ?? keyApiDefaults().checkIntervalMs,
-      checkAtStart: readVariable(reader, env, settings.checkAtStart) === true,
-    }),
-  };
 }
 
 function readLogging(reader: EtcdFlagReader): Pick<Config, 'logLevel' | 'logFormat'> {
@@ -187,75 +181,36 @@ function readLogins(reader: EtcdFlagReader): { readonly authToken: string; reado
   return { authToken: text, bcryptCost };
 }
 
-function readMember(
+/** Reads a flag of etcd that takes the same values as its setting. */
+function readSetting<T>(
   reader: EtcdFlagReader,
-  env: Environment,
-): Pick<Config, 'awaitDisk' | 'userLeasesMax' | 'clusterVersionMax' | 'repair' | 'fileCheckMs'> {
-  return {
-    awaitDisk: readVariable(reader, env, settings.awaitDisk) ?? keyApiDefaults().awaitDisk,
-    userLeasesMax: readVariable(reader, env, settings.userLeasesMax),
-    clusterVersionMax: readVariable(reader, env, settings.clusterVersionMax),
-    repair: readVariable(reader, env, settings.repair) ?? keyApiDefaults().repair,
-    fileCheckMs: readVariable(reader, env, settings.fileCheckMs) ?? keyApiDefaults().fileCheckMs,
-  };
-}
-
-function readPage(reader: EtcdFlagReader, env: Environment): UiConfig {
-  const defaults = keyApiDefaults();
-  return {
-    ui: readVariable(reader, env, settings.ui),
-    uiName: readVariable(reader, env, settings.uiName),
-    uiColor: readVariable(reader, env, settings.uiColor) ?? defaults.uiColor,
-    uiFrameAncestors: readVariable(reader, env, settings.uiFrameAncestors) ?? defaults.uiFrameAncestors,
-  };
-}
-
-function readDiagnosis(reader: EtcdFlagReader, env: Environment): Partial<Config> {
-  const defaults = keyApiDefaults();
-  // As in etcd, a threshold of 0 selects the default.
-  const threshold = (flag: string): number | undefined =>
-    parseDurationMs(reader.text(reader.given(flag) === undefined ? `experimental-${flag}` : flag)) || undefined;
-  return {
-    slowRequestMs: threshold('warning-unary-request-duration') ?? defaults.slowRequestMs,
-    slowApplyMs: threshold('warning-apply-duration') ?? defaults.slowApplyMs,
-    diskTimeoutMs: readVariable(reader, env, settings.diskTimeoutMs) ?? defaults.diskTimeoutMs,
-    settingsFile: readVariable(reader, env, settings.settingsFile),
-  };
-}
-
-/** Reads a QUORATE_* variable for which etcd has no flag. */
-function readVariable<T>(reader: EtcdFlagReader, env: Environment, { name, kind }: Setting<T>): T | undefined {
-  const text = env[name] ?? '';
-  const value = kind.parse(text);
-  if (text !== '' && value === undefined) reader.errors.push(`${name}: allowed is ${kind.allowed}`);
+  { etcd = '--', kind }: Setting<T>,
+  ifWrong: 'refuse' | 'warn',
+): T | undefined {
+  const flag = etcd.slice(2);
+  const text = reader.given(flag);
+  const value = text ? kind.parse(text) : undefined;
+  if (text && value === undefined) reader[ifWrong](flag, `has an invalid value; allowed: ${kind.allowed}`);
   return value;
 }
 
 /** Other QUORATE_* variables are ignored in silence. These are not, because the operator would believe that a port is protected. */
 function refuseSecureStart(reader: EtcdFlagReader, env: Environment): void {
-  const { rootPassword, rootCertificate, joinToken } = settings;
   const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
-  for (const name of givenOf(joinToken.name)) {
+  for (const name of givenOf(settings.joinToken.name)) {
     reader.warnings.push(
       `${name} is ignored: it needs \`quorate serve\`; here, only certificates protect the peer port`,
     );
   }
-  const given = givenOf(rootPassword.name);
-  if (readVariable(reader, env, rootCertificate) === true) given.push(rootCertificate.name);
-  for (const name of given) {
+  const refused = Object.values(settings).flatMap(({ name, etcd, kind, secret }) => {
+    if (etcd !== 'refused') return [];
+    return secret ? givenOf(name) : env[name] && kind.parse(env[name]) !== false ? [name] : [];
+  });
+  for (const name of refused) {
     reader.errors.push(
       `${name} is refused: it needs \`quorate serve\`; here, add root and run \`etcdctl auth enable\``,
     );
   }
-}
-
-/** Parses --host-whitelist. Returns undefined if the flag is not set, so that the default value of QUORATE_HTTP_HOSTS applies. */
-function readHosts(reader: EtcdFlagReader): readonly string[] | undefined {
-  const list = reader.given('host-whitelist') ?? '';
-  const hosts = list === '' ? undefined : hostList.parse(list);
-  if (list !== '' && hosts === undefined)
-    reader.invalid('host-whitelist', hostList.allowed, `--host-whitelist=${list}: ${hostList.allowed} are allowed`);
-  return hosts;
 }
 
 /** Returns the advertised client address. Returns '' if there is none, or if its port is 0 (to be chosen by the operating system). */
@@ -454,18 +409,6 @@ function readRetention(reader: EtcdFlagReader): Retention {
     : { historyMode: mode, historyRetentionMs: Math.max(1, amount), ...WITHIN_QUOTA };
 }
 
-/**
- * Parses --cors. By default, no origin is allowed. This differs from etcd, whose default of `*` would let any web page in a user's browser
- * write to the store.
- */
-function readOrigins(reader: EtcdFlagReader): readonly string[] {
-  const list = reader.given('cors') ?? '';
-  const origins = list === '' ? [] : originList.parse(list);
-  if (origins === undefined)
-    reader.invalid('cors', originList.allowed, `--cors=${list}: ${originList.allowed} is allowed`);
-  return origins ?? [];
-}
-
 function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
   const wanted = reader.number('max-request-bytes');
   const requestBytesMax = Math.min(wanted, ETCD_DEFAULTS.requestBytesMax);
@@ -476,26 +419,12 @@ function readLimits(reader: EtcdFlagReader): EtcdOptions['settings'] {
   if (txnOperationsMax > TXN_OPERATIONS_CEILING) {
     reader.errors.push(`--max-txn-ops=${txnOperationsMax} is too large: at most ${TXN_OPERATIONS_CEILING} is allowed`);
   }
-  const former = 'experimental-watch-progress-notify-interval';
-  const interval = 'watch-progress-notify-interval';
-  const progressIntervalMs =
-    parseDurationMs(reader.text(reader.given(interval) === undefined ? former : interval)) ?? 0;
+  const progressIntervalMs = reader.durationMs('watch-progress-notify-interval');
   return {
     txnOperationsMax,
     requestBytesMax,
     hasEtcdSnapshots: true,
     isStrict: reader.boolean('strict-reconfig-check'),
     progressIntervalMs: progressIntervalMs > 0 ? progressIntervalMs : ETCD_DEFAULTS.progressIntervalMs,
-  };
-}
-
-/** Defaults for the settings that have no etcd flag. The limits of the HTTP API at /key are raised to fit etcd's keys and values. */
-function keyApiDefaults(): Required<Config> {
-  const defaults = Object.fromEntries(Object.entries(settings).map(([key, setting]) => [key, setting.default]));
-  return {
-    ...(defaults as unknown as Required<Config>),
-    keyBytesMax: KEY_BYTES_CEILING,
-    valueBytesMax: VALUE_BYTES_CEILING,
-    keysMax: 1_000_000_000,
   };
 }

@@ -2,7 +2,7 @@
  * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through refuse() or warn(),
  * which show the text only if it was typed on the command line. In a file or a variable, a slip may have made a secret part of it.
  */
-import { bindProblem, boolean, parseUrls, type Url } from '@quorate/server/config';
+import { bindProblem, boolean, parseDurationMs, parseUrls, type Url } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
 import type { FlagValues, Places } from './arguments.js';
 import { flagsByName } from './flags.js';
@@ -75,6 +75,11 @@ export class EtcdFlagReader {
   number(name: string): number {
     // People write the largest 64-bit number to mean no limit.
     return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number(this.text(name)), Number.MAX_SAFE_INTEGER));
+  }
+
+  /** Reads a duration whose flag etcd 3.5 spells with `experimental-`. */
+  durationMs(name: string): number {
+    return parseDurationMs(this.text(this.given(name) === undefined ? `experimental-${name}` : name)) ?? 0;
   }
 
   urls(name: string): readonly Url[] {

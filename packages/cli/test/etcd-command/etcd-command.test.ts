@@ -322,7 +322,7 @@ it('lets the pages of other origins call only if --cors says so', () => {
   assert.deepEqual(planned('').config.origins, []);
   assert.deepEqual(planned('--cors=*').config.origins, ['*']);
   assert.deepEqual(planned('--cors http://a:1,https://b/').config.origins, ['http://a:1', 'https://b']);
-  assert.match(refused('--cors a'), /--cors=a: \* for all, or origins/);
+  assert.match(refused('--cors a'), /--cors=a .* allowed: \* for all, or origins/);
 });
 
 it('refuses a name with control characters, except for a member that already has it', () => {
@@ -342,7 +342,7 @@ it('refuses quotes that docker keeps from an env file, except for a member that 
 describe('QUORATE_USER_LEASES_MAX', () => {
   it('is read, because etcd has no such limit', () => {
     assert.equal(planned('', { QUORATE_USER_LEASES_MAX: '7' }).config.userLeasesMax, 7);
-    assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX: allowed is /);
+    assert.match(refused('', { QUORATE_USER_LEASES_MAX: 'many' }), /QUORATE_USER_LEASES_MAX .* allowed: /);
   });
 });
 
@@ -365,6 +365,6 @@ describe('QUORATE_AWAIT_DISK', () => {
   it('is read, because etcd has no flag for the setting', () => {
     assert.equal(planned('').config.awaitDisk, 'brief');
     assert.equal(planned('', { QUORATE_AWAIT_DISK: 'never' }).config.awaitDisk, 'never');
-    assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK: allowed is .*brief.*never/);
+    assert.match(refused('', { QUORATE_AWAIT_DISK: 'often' }), /QUORATE_AWAIT_DISK .* allowed: .*brief.*never/);
   });
 });

@@ -14,12 +14,12 @@ export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<num
     'QUORATE_HISTORY_KEEP',
     duration(1_000, YEAR_MS),
     'how long old revisions stay readable for --at, undo and watches, within QUORATE_HISTORY_MAX_BYTES; default: 1h',
-    { option: 'historyRetentionMs' },
+    { option: 'historyRetentionMs', etcd: '--auto-compaction-retention' },
   ),
   historyBytesMax: setting(
     'QUORATE_HISTORY_MAX_BYTES',
     integer('bytes', 0, 2 ** 40),
     'memory for old revisions in bytes, beyond which the oldest are compacted; default: 64 MiB, or a quarter of the quota if that is less',
-    { option: 'historyBytesMax' },
+    { option: 'historyBytesMax', etcd: 'ignored' },
   ),
 };

@@ -25,11 +25,11 @@ import {
   type Config,
   flagName,
   JSON_BYTES_PER_BYTE_MAX,
-  LIVE_KEYS,
   type Setting,
   type SettingKey,
   settingKeys,
   settings,
+  withDefaults,
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
 import { checkTlsRelations } from './tls-relations.js';
@@ -88,7 +88,7 @@ interface Found {
   readonly readings: readonly string[];
   readonly origin: string;
   /** Line number, if the value comes from a file. */
-  readonly line?: number;
+  readonly line?: number | undefined;
   /** Whether the value is the content of a secret's own file. */
   readonly isWholeFile?: boolean;
 }
@@ -163,12 +163,35 @@ export function parseSettings(
   const problems: Problems = { errors: [], warnings: [] };
   const file = readFiles(sources, problems);
   // A settings file that is named wrongly must not count as no file.
-  const values = [...new Set(['settingsFile', ...keys] as const)].map((key) => {
+  const config = valuesOf([...new Set(['settingsFile', ...keys] as const)], sources, file, problems);
+  return { ...problems, config: { ...config, ...awsVariablesIn(file) } };
+}
+
+/** Parses the variables that `quorate-etcd` reads. Like etcd's own, they are taken as written, and an empty one is not set. */
+export function parseEtcdSettings(
+  { env, readFile }: Pick<ConfigSources, 'env' | 'readFile'>,
+  problems: Problems,
+): Required<Config> {
+  const given = Object.entries(env).flatMap(([name, text]) => (text ? [[name, { readings: [text] }] as const] : []));
+  const keys = settingKeys.filter((key) => settings[key].etcd === undefined);
+  const variables = { path: 'environment', values: new Map(given) };
+  const config = valuesOf(keys, { flags: {}, env: {}, readFile }, variables, problems);
+  checkBackupRelations(config, problems.errors, problems.warnings);
+  return withDefaults(config as Config);
+}
+
+function valuesOf(
+  keys: readonly SettingKey[],
+  sources: ConfigSources,
+  file: Files,
+  problems: Problems,
+): Partial<Config> {
+  const values = keys.map((key) => {
     const setting = settings[key] as Setting<unknown>;
     const found = findValue(key, setting, sources, file, problems);
     return [key, found === undefined ? setting.default : valueOf(setting, found, problems.errors, problems.warnings)];
   });
-  return { ...problems, config: { ...(Object.fromEntries(values) as Partial<Config>), ...awsVariablesIn(file) } };
+  return Object.fromEntries(values) as Partial<Config>;
 }
 
 /**
@@ -189,7 +212,7 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
     for (const name of variablesOf(setting)) {
       const found = findIn(file, name);
       if (found === undefined) continue;
-      if (LIVE_KEYS.includes(key)) values[key] = valueOf(setting, found, errors, warnings);
+      if (setting.live) values[key] = valueOf(setting, found, errors, warnings);
       else warnings.push(`${file.path}: ${name} is ignored: it needs \`quorate serve\``);
     }
   }
@@ -199,7 +222,7 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
 
 interface ReadFile {
   readonly path: string;
-  readonly values: ReadonlyMap<string, EnvValue>;
+  readonly values: ReadonlyMap<string, Partial<EnvValue> & Pick<EnvValue, 'readings'>>;
 }
 
 /** The env file, and the settings file if there is one. */

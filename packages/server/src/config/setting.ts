@@ -22,6 +22,10 @@ export interface Setting<T> {
   readonly mayBeEmpty?: boolean | undefined;
   /** The OpenOptions field that receives this setting's value unchanged. */
   readonly option?: keyof OpenOptions | undefined;
+  /** Whether a running server can change the setting. @internal */
+  readonly live?: boolean;
+  /** What `quorate-etcd` does instead of reading the variable: it takes this flag of etcd, or it has no such setting. @internal */
+  readonly etcd?: `--${string}` | 'ignored' | 'refused';
 }
 
 /** Keys of OpenOptions that accept a value of type T. */
@@ -29,15 +33,8 @@ type OptionOf<T> = {
   readonly [K in keyof OpenOptions]-?: T extends NonNullable<OpenOptions[K]> ? K : never;
 }[keyof OpenOptions];
 
-interface Extras<T> {
-  readonly default?: T;
-  readonly required?: 'always' | 'raft' | 'founder';
-  readonly secret?: boolean;
-  readonly mayBeEmpty?: boolean;
-  readonly option?: OptionOf<T>;
-}
+type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'kind' | 'doc' | 'option'>> & { readonly option?: OptionOf<T> };
 
 export function setting<T>(name: string, kind: Kind<T>, doc: string, extras: Extras<T> = {}): Setting<T> {
-  const { required = 'no', secret = false, mayBeEmpty, option } = extras;
-  return { name, kind, default: extras.default, required, doc, secret, mayBeEmpty, option };
+  return { name, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
 }

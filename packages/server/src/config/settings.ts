@@ -1,6 +1,6 @@
 /**
- * Defines every server setting. Flags, `--help`, `--print-config`, error messages and the table in docs/reference/settings.md are generated from
- * these entries. To regenerate the table, run `make reference`.
+ * Defines every setting of `quorate serve` and `quorate-etcd`. Flags, `--help`, `--print-config`, error messages and the manual's lists are
+ * generated from these entries. To regenerate the lists, run `make reference`.
  */
 import type { OpenOptions } from '@quorate/replica';
 import { type AuthConfig, authSettings } from './auth-settings.js';
@@ -109,125 +109,132 @@ export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'awsVariables'>;
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
   serverAddress: setting('SERVER_ADDRESS', address(0), 'host:port of the HTTP interface; port 0 takes a free one', {
     required: 'always',
+    etcd: '--listen-client-urls',
   }),
   shutdownTimeoutMs: setting(
     'SERVER_SHUTDOWN_TIMEOUT',
     duration(0, HOUR_MS),
     'longest graceful stop, which hands leadership over and finishes requests; a hanging disk gets at least 2s',
-    { default: 5000 },
+    { default: 5000, etcd: 'ignored' },
   ),
   requestTimeoutMs: setting('ROUTER_REQUEST_TIMEOUT', duration(1, HOUR_MS), 'a longer request fails with 504', {
     default: 30_000,
+    etcd: 'ignored',
   }),
   keyBytesMax: setting(
     'SERVICE_KEY_MAX_LEN',
     integer('bytes', 1, KEY_BYTES_CEILING),
     'longest key in the key API (/key), in bytes',
-    {
-      default: 100,
-    },
+    { default: 100, live: true, etcd: 'ignored' },
   ),
   valueBytesMax: setting(
     'SERVICE_VAL_MAX_LEN',
     integer('bytes', 0, VALUE_BYTES_CEILING),
     'longest value in the key API, in bytes',
-    {
-      default: 200,
-    },
+    { default: 200, live: true, etcd: 'ignored' },
   ),
   keysMax: setting(
     'SERVICE_MAX_MAP_SIZE',
     integer('keys', 1, 1_000_000_000),
     'the key API creates no more keys once the store has this many, whichever API created them',
-    { default: 1000 },
+    { default: 1000, live: true, etcd: 'ignored' },
   ),
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
     'this member bootstraps the cluster if its data directory is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
-    { required: 'founder' },
+    { required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
     'SERVICE_RAFT_STORE_DIR',
     text('a directory, without quotes around it or control characters in it', FOLDER),
     'data directory, created if it is missing',
-    { required: 'raft' },
+    { required: 'raft', etcd: '--data-dir' },
   ),
-  raftAddress: setting('SERVICE_RAFT_ADDR', address(1), 'host:port for the other members', { required: 'raft' }),
+  raftAddress: setting('SERVICE_RAFT_ADDR', address(1), 'host:port for the other members', {
+    required: 'raft',
+    etcd: '--listen-peer-urls',
+  }),
   raftNodeId: setting(
     'SERVICE_RAFT_NODE_ID',
     text('1 to 128 printable characters without spaces or commas, and without quotes around them', NAME),
     "the member's name",
-    { required: 'raft' },
+    { required: 'raft', etcd: '--name' },
   ),
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
     'HTTP addresses of members to join, separated by commas; a member with data asks them only to find moved members and a second cluster',
-    { default: [] },
+    { default: [], etcd: '--initial-cluster' },
   ),
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
     'number of members that bootstrap the cluster together; each has the same SERVICE_RAFT_JOIN_ADDR, which lists them all, and none needs SERVICE_RAFT_LEADER',
+    { etcd: '--initial-cluster' },
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
     'a member that was removed for its absence, or with --rejoin, joins again when it starts; its old data is kept as <directory>.removed',
-    { default: false },
+    { default: false, etcd: 'ignored' },
   ),
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
     'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT voters (or 3)',
+    { etcd: 'ignored' },
   ),
   raftTimeoutMs: setting('SERVICE_RAFT_TIMEOUT', duration(1, HOUR_MS), 'longest time to join, and for one write', {
     default: 20_000,
     option: 'requestTimeoutMs',
+    etcd: 'ignored',
   }),
   debug: setting('SERVICE_DEBUG', boolean, 'keep the data in memory only, without log and other members', {
     default: false,
+    etcd: 'ignored',
   }),
   advertiseAddress: setting(
     'QUORATE_ADVERTISE_ADDRESS',
     address(1),
     'host:port at which others reach the HTTP interface; default: SERVER_ADDRESS',
+    { etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(
     'QUORATE_RAFT_ADVERTISE_ADDRESS',
     address(1),
     'host:port at which the other members reach this one; default: SERVICE_RAFT_ADDR',
+    { etcd: '--initial-advertise-peer-urls' },
   ),
   heartbeatIntervalMs: setting(
     'QUORATE_HEARTBEAT_INTERVAL',
     duration(10, MINUTE_MS),
     "interval of the leader's heartbeats",
-    { default: 100, option: 'heartbeatMs' },
+    { default: 100, option: 'heartbeatMs', etcd: '--heartbeat-interval' },
   ),
   electionTimeoutMs: setting(
     'QUORATE_ELECTION_TIMEOUT',
     duration(50, 5 * MINUTE_MS),
     'a member that hears no leader for this long, or up to a third longer, starts an election',
-    { default: 500, option: 'electionMs' },
+    { default: 500, option: 'electionMs', etcd: '--election-timeout' },
   ),
   electionPriority: setting(
     'QUORATE_ELECTION_PRIORITY',
     { ...integer('', 1, 255), allowed: 'a whole number from 1 to 255' },
     'a leader hands over to a member with a higher priority; give 1 to a machine that should lead only if no other can',
-    { default: 100, option: 'priority' },
+    { default: 100, option: 'priority', etcd: 'ignored' },
   ),
   snapshotLogBytesMin: setting(
     'QUORATE_SNAPSHOT_LOG_BYTES',
     integer('bytes', 1, 1024 * 1024 * MEBIBYTE),
     'bytes that the log must have before a snapshot is taken',
-    { default: 32 * MEBIBYTE, option: 'snapshotLogBytesMin' },
+    { default: 32 * MEBIBYTE, option: 'snapshotLogBytesMin', etcd: '--snapshot-count' },
   ),
   segmentBytes: setting(
     'QUORATE_SEGMENT_BYTES',
     integer('bytes', 64 * 1024, 1024 * MEBIBYTE),
     'size of a log file, in bytes',
-    { default: 64 * MEBIBYTE, option: 'segmentBytes' },
+    { default: 64 * MEBIBYTE, option: 'segmentBytes', etcd: 'ignored' },
   ),
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
@@ -246,49 +253,50 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     integer('bytes', 1, 1024 * 1024 * MEBIBYTE),
     'memory for keys, values and history in bytes, beyond which puts are refused; default: half of the memory of the machine or ' +
       'container beyond 256 MiB, at most 2 GiB',
-    { option: 'quotaBytes' },
+    { option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
   ),
   txnOperationsMax: setting(
     'QUORATE_TXN_OPERATIONS_MAX',
     integer('operations', 128, 16_384),
     'most conditions in a transaction, and most operations in each of its branches',
-    { default: 1_024 },
+    { default: 1_024, etcd: '--max-txn-ops' },
   ),
   userLeasesMax: setting(
     'QUORATE_USER_LEASES_MAX',
     integer('leases', 0, 1_000_000),
     'most leases of a user without the role root; default: 100,000, or as many as fit into an eighth of the quota if that is less',
-    { option: 'userLeasesMax' },
+    { option: 'userLeasesMax', live: true },
   ),
   bodyBytesMax: setting(
     'QUORATE_HTTP_BODY_MAX_BYTES',
     integer('bytes', 1024, 64 * MEBIBYTE),
     "longest request body in bytes, except for etcd's API under /v3/; a longer one gets 413",
-    { default: 1.5 * MEBIBYTE },
+    { default: 1.5 * MEBIBYTE, live: true, etcd: 'ignored' },
   ),
   requestsMax: setting(
     'QUORATE_HTTP_REQUESTS_MAX',
     integer('requests', 1, 1_000_000),
     'most requests for keys at the same time; further ones get 503',
-    { default: 10_000 },
+    { default: 10_000, live: true, etcd: 'ignored' },
   ),
   connectionsMax: setting(
     'QUORATE_HTTP_CONNECTIONS_MAX',
     integer('connections', 1, 1_000_000),
     'most HTTP connections at the same time, fewer where the limit on open files or the heap is low; callers share them',
-    { default: 10_000 },
+    { default: 10_000, etcd: 'ignored' },
   ),
   origins: setting(
     'QUORATE_HTTP_ORIGINS',
     originList,
     'origins whose web pages may call, separated by commas, such as https://app.example.org; *: all',
-    { default: [] },
+    { default: [], etcd: '--cors' },
   ),
   hosts: setting(
     'QUORATE_HTTP_HOSTS',
     hostList,
     'further host names of this server, separated by commas; without TLS, requests to other names are refused; *: all. ' +
       'Default: only browsers are refused',
+    { etcd: '--host-whitelist' },
   ),
   ...tlsSettings,
   ...authSettings,
@@ -300,13 +308,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     'QUORATE_SLOW_REQUEST',
     duration(0, HOUR_MS),
     'a longer request is logged with its caller and phases; 0: none',
-    { default: 300 },
+    { default: 300, live: true, etcd: '--warning-unary-request-duration' },
   ),
   slowApplyMs: setting(
     'QUORATE_SLOW_APPLY',
     duration(0, HOUR_MS),
     'a request is also logged if applying or reading it takes longer; 0: none',
-    { default: 100 },
+    { default: 100, live: true, etcd: '--warning-apply-duration' },
   ),
   diskTimeoutMs: setting(
     'QUORATE_DISK_TIMEOUT',
@@ -323,15 +331,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
     'QUORATE_LOG_LEVEL',
     { ...logLevels, parse: (given) => logLevels.parse(given.replace(/^warning$/i, 'warn')) },
     'least severe lines to log: trace, debug, info, warn, error, fatal or silent',
-    { default: 'info' },
+    { default: 'info', live: true, etcd: '--log-level' },
   ),
   logFormat: setting(
     'QUORATE_LOG_FORMAT',
     choice('json', 'text'),
     'json: one line of JSON per event; text: for people, and the default in a terminal',
-    {
-      default: 'json',
-    },
+    { default: 'json', etcd: '--log-format' },
   ),
 };
 
@@ -343,22 +349,7 @@ export function withDefaults(config: Config): Required<Config> {
   return { ...config, ...Object.fromEntries(missing) } as Required<Config>;
 }
 
-/** The settings that a running server can change. docs/operating/changing-settings.md lists them too. */
-export const LIVE_KEYS: readonly SettingKey[] = [
-  'logLevel',
-  'quotaBytes',
-  'userLeasesMax',
-  'userRequestsPerSecond',
-  'addressRequestsPerSecond',
-  'requestsMax',
-  'bodyBytesMax',
-  'keyBytesMax',
-  'valueBytesMax',
-  'keysMax',
-  'auditLog',
-  'slowRequestMs',
-  'slowApplyMs',
-];
+export const LIVE_KEYS: readonly SettingKey[] = settingKeys.filter((key) => settings[key].live);
 
 /** Maps the settings to the member's OpenOptions. */
 export function memberOptions(config: Config): Partial<OpenOptions> {
