@@ -1,6 +1,6 @@
 /**
  * The pages of docs/reference/api/ and their sections. A section lists exports (`open`) and members (`AnyStore.lock`). The types that
- * these mention follow in the same section, unless an earlier section has them or some section lists them.
+ * these mention follow them, unless an earlier topic has them or some section lists them.
  */
 
 export interface Page {
@@ -25,16 +25,8 @@ export const PAGES: readonly Page[] = [
     sections: {
       'The store': ['AnyStore'],
       Keys: ['AnyStore.kv'],
-      Transactions: [
-        'AnyStore.transact',
-        'index:Tx',
-        'AnyStore.txn',
-        'index:Txn',
-        'index:when',
-        'index:op',
-        'Condition',
-        'Operation',
-      ],
+      Transactions: ['AnyStore.transact', 'index:Tx'],
+      'Conditional transactions': ['AnyStore.txn', 'index:Txn', 'index:when', 'index:op', 'Condition', 'Operation'],
       Watches: ['AnyStore.watch'],
       Leases: ['AnyStore.leases'],
     },
@@ -43,8 +35,10 @@ export const PAGES: readonly Page[] = [
     name: 'recipes',
     entry: 'client',
     sections: {
-      'Typed values': ['AnyStore.value'],
-      Locks: ['AnyStore.lock', 'AnyStore.semaphore', 'AnyStore.barrier'],
+      'Typed values': ['AnyStore.value', 'index:Value'],
+      Locks: ['AnyStore.lock', 'index:Fence'],
+      Semaphores: ['AnyStore.semaphore'],
+      Barriers: ['AnyStore.barrier'],
       Elections: ['AnyStore.lead', 'AnyStore.leader'],
       Queues: ['AnyStore.queue', 'AnyStore.queues', 'JobError'],
       Schedules: ['AnyStore.schedule', 'AnyStore.scheduled', 'AnyStore.schedules'],
@@ -61,17 +55,24 @@ export const PAGES: readonly Page[] = [
       Clients: ['ClientError'],
     },
   },
-  { name: 'open', entry: 'index', sections: { 'Opening a member': ['open', 'openStandalone'] } },
+  { name: 'open', entry: 'index', sections: { 'Opening a member': ['open'], 'Without a disk': ['openStandalone'] } },
   { name: 'shared', entry: 'index', sections: { 'Sharing a directory': ['SharedOptions', 'SharedStore'] } },
   {
     name: 'member',
     entry: 'index',
-    sections: { 'The member': ['MemberStore', 'MemberKv'], Metrics: ['MemberStore.metrics'] },
+    sections: {
+      'The member': ['MemberStore', 'MemberKv', 'Member'],
+      Metrics: ['MemberStore.metrics', 'MemberMetrics'],
+    },
   },
   {
     name: 'cluster',
     entry: 'index',
-    sections: { Membership: ['MemberStore.cluster', 'staticIds', 'MemberInfo', 'CheckResult'] },
+    sections: {
+      Membership: ['MemberStore.cluster', 'Cluster', 'MemberInfo', 'staticIds'],
+      Status: ['MemberStatus'],
+      'Comparing the members': ['CheckStatus', 'CheckResult'],
+    },
   },
   { name: 'auth', entry: 'index', sections: { 'Users and roles': ['MemberStore.auth', 'AuthOptions'] } },
   {

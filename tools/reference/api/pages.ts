@@ -1,6 +1,7 @@
 /** Writes the pages of the API reference. */
 import { anchorOf, code, codeBlock, paragraphs, table } from '../markdown.js';
 import { PAGES, type Page } from './contents.js';
+import { checkExamples, exampleOf, type Place } from './examples.js';
 import { type Declaration, type EntryPoint, type Export, type Member, oneLine, type Signature } from './model.js';
 import { Placement, type Section, type Topic } from './placement.js';
 import { briefRow, commentedValues, docsOf, headFacts, wrapped } from './signatures.js';
@@ -16,12 +17,6 @@ export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, s
     ...PAGES.map((page) => [`api/${page.name}`, pages.page(page)] as const),
     ['api/index', paragraphs(...entries.map((entry) => pages.index(entry)))],
   ]);
-}
-
-interface Place {
-  readonly page: Page;
-  readonly title: string;
-  readonly anchor: string;
 }
 
 class Pages {
@@ -55,6 +50,7 @@ class Pages {
       for (const { declaration } of placement.restOf(page))
         if (!this.#places.has(declaration)) this.#places.set(declaration, rest);
     }
+    checkExamples([...this.#places.values()]);
   }
 
   page(page: Page): string {
@@ -109,7 +105,11 @@ class Pages {
 
   #heading(level: string, what: Declaration | Member): string {
     const { title = '', anchor = '' } = this.#places.get(what) ?? {};
-    return paragraphs(anchor === anchorOf(title) ? '' : `<a id="${anchor}"></a>`, `${level} ${title}`);
+    // Markdown would read `store[Symbol.asyncDispose]()` as a link.
+    return paragraphs(
+      anchor === anchorOf(title) ? '' : `<a id="${anchor}"></a>`,
+      `${level} ${title.replace('[', '\\[')}`,
+    );
   }
 
   #topic({ declaration, member }: Topic): string {
@@ -133,6 +133,7 @@ class Pages {
       this.#heading('###', declaration),
       head,
       facts.filter((fact) => fact !== '').join(' '),
+      this.#example(declaration),
       table(
         ['field', 'type', 'description'],
         fields.map((field) => this.#row(field)),
@@ -164,7 +165,17 @@ class Pages {
   #member(level: string, member: Member): string {
     const { name, kind, isOptional, signatures } = member;
     const start = `${name}${isOptional ? '?' : ''}${kind === 'property' ? ': ' : ''}`;
-    return paragraphs(this.#heading(level, member), this.#code(signatures, start), this.#types(signatures));
+    return paragraphs(
+      this.#heading(level, member),
+      this.#code(signatures, start),
+      this.#types(signatures),
+      this.#example(member),
+    );
+  }
+
+  #example(what: Declaration | Member): string {
+    const place = this.#places.get(what);
+    return place === undefined ? '' : exampleOf(place.page.name, place.anchor);
   }
 
   #code(signatures: readonly Signature[], start: string): string {

@@ -39,7 +39,9 @@ export class Placement {
         topics: names.flatMap((name) => this.#list(page, name)),
       })),
     );
-    for (const section of this.sections) if (section.page.isBrief !== true) this.#addMentioned(section);
+    for (const { page, topics } of this.sections) {
+      if (page.isBrief !== true) topics.push(...topics.splice(0).flatMap((topic) => this.#withMentioned(topic)));
+    }
   }
 
   exportsOf(declaration: Declaration): readonly (Export & { readonly specifier: string })[] {
@@ -116,8 +118,9 @@ export class Placement {
     return this.#exports.get(declaration)?.some(({ specifier }) => !layers.includes(specifier)) ?? true;
   }
 
-  /** Appends the declarations that a section's topics mention, and those that these mention in turn. */
-  #addMentioned({ topics }: Section): void {
+  /** Returns a topic, the declarations that it mentions, and those that these mention in turn. */
+  #withMentioned(listed: Topic): readonly Topic[] {
+    const topics = [listed];
     for (const { declaration, member } of topics) {
       const members = member === undefined ? this.membersOf(declaration) : [member];
       const heads = member !== undefined || declaration.hasFixedMembers ? [] : declaration.signatures;
@@ -129,6 +132,7 @@ export class Placement {
         }
       }
     }
+    return topics;
   }
 }
 
