@@ -101,4 +101,4 @@ mutants: build ## plant bugs in copies of the code, check that each is still fou
 	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay docs/internals/mutants.md --write docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
-	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist bench/dist bench/results node1 node2 node3
+	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results node1 node2 node3

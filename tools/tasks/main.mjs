@@ -1,8 +1,9 @@
 /** The tasks behind npm's scripts and the Makefile: `node tools/tasks/main.mjs TASK [ARGUMENT...]`. They need only Node.js. */
 import { fileURLToPath } from 'node:url';
-import { compile, generate, install, node } from './steps.mjs';
+import { compile, generate, install, node, TSC } from './steps.mjs';
 
 const PRODUCT = 'tools/tsconfig.product.json';
+const SITE = 'tools/site';
 
 function buildProduct() {
   install();
@@ -16,12 +17,20 @@ function build() {
   compile('.');
 }
 
+function buildSite() {
+  install();
+  install(SITE);
+  console.error(`building the manual's site into ${SITE}/dist/site; this takes a minute or two`);
+  node(TSC, '-p', SITE);
+  node(`${SITE}/dist/code/site/main.js`);
+}
+
 function check() {
   build();
   console.error('checking formatting, lint, types, layout, links and generated files');
   node('node_modules/@biomejs/biome/bin/biome', 'ci', '--colors=off', '.');
   node('node_modules/oxlint/bin/oxlint', '--type-aware', '--deny-warnings');
-  node('node_modules/typescript/bin/tsc', '-p', 'examples');
+  node(TSC, '-p', 'examples');
   node('tools/dist/check.js');
   node('tools/dist/reference/main.js', '--check');
 }
@@ -42,6 +51,10 @@ const TASKS = {
   async test() {
     build();
     await import('../dist/run-tests.js');
+  },
+  async docs() {
+    buildSite();
+    await import('../site/dist/code/site/serve.js');
   },
   package() {
     build();

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 
 /** npm lists the installed packages in this file, once an install is complete. */
 const INSTALLED = 'node_modules/.package-lock.json';
-const TSC = 'node_modules/typescript/bin/tsc';
+export const TSC = 'node_modules/typescript/bin/tsc';
 const PROTO = 'packages/proto';
 const GENERATED = ['common/tables', 'messages/messages', 'messages/services'].map(
   (name) => `${PROTO}/src/${name}.generated.ts`,
@@ -58,22 +58,25 @@ function packagesIn(lockfile) {
   return existsSync(lockfile) ? JSON.parse(readFileSync(lockfile, 'utf8')).packages : {};
 }
 
-/** Whether each package of the lockfile is installed in its version. Optional packages may be for other systems. */
-function isInstalled() {
-  const installed = packagesIn(INSTALLED);
-  return Object.entries(packagesIn('package-lock.json')).every(([name, { version, optional }]) =>
+/**
+ * Whether each package of the lockfile is installed in its version. Optional packages may be for other systems.
+ * @param {string} folder
+ */
+function isInstalled(folder) {
+  const installed = packagesIn(`${folder}/${INSTALLED}`);
+  return Object.entries(packagesIn(`${folder}/package-lock.json`)).every(([name, { version, optional }]) =>
     name in installed ? installed[name]?.version === version : name === '' || optional,
   );
 }
 
-export function install() {
+export function install(folder = '.') {
   requireNodeVersion();
-  if (isInstalled()) return;
+  if (isInstalled(folder)) return;
   // At a higher log level, npm warns that a library of the tests asks for Node.js 22, although it works on 20.
   const command = 'npm ci --include=dev --no-fund --no-audit --ignore-scripts --loglevel=error';
   console.error(`installing the dependencies: ${command}`);
   // npm is a batch file on Windows, which only a shell can start.
-  exitIfFailed(spawnSync(command, { shell: true, stdio: 'inherit' }));
+  exitIfFailed(spawnSync(command, { cwd: folder, shell: true, stdio: 'inherit' }));
 }
 
 export function generate() {
