@@ -53,6 +53,13 @@ const ELECTION_MAX_MS = 50_000;
 const HEARTBEAT_MIN_MS = 10;
 const HOUR_MS = 3_600_000;
 const REQUEST_MS = 5_000;
+/** The HTTP API at /key must fit etcd's keys and values, and etcd accepts any password. */
+const WIDE_LIMITS = {
+  keyBytesMax: KEY_BYTES_CEILING,
+  valueBytesMax: VALUE_BYTES_CEILING,
+  keysMax: 1_000_000_000,
+  passwordBytesMin: 0,
+} as const;
 
 const LOG_LEVELS: ReadonlyMap<string, LogLevel> = new Map([
   ['debug', 'debug'],
@@ -112,10 +119,7 @@ export function planServer(
     ...variables,
     ...checks,
     ...times,
-    // The limits of the HTTP API at /key must fit etcd's keys and values.
-    keyBytesMax: KEY_BYTES_CEILING,
-    valueBytesMax: VALUE_BYTES_CEILING,
-    keysMax: 1_000_000_000,
+    ...WIDE_LIMITS,
     // As in etcd, a threshold of 0 selects the default.
     slowRequestMs: reader.durationMs('warning-unary-request-duration') || variables.slowRequestMs,
     slowApplyMs: reader.durationMs('warning-apply-duration') || variables.slowApplyMs,
@@ -133,8 +137,6 @@ export function planServer(
     hosts,
     authToken,
     authTokenTtlMs: 1000 * reader.number('auth-token-ttl'),
-    // Accept short and empty passwords, as etcd does.
-    passwordBytesMin: 0,
     ...logging,
   };
   const etcdOptions: EtcdOptions = {
