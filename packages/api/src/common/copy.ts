@@ -27,33 +27,43 @@ function frozen(value: object, copy: object): object {
   return isConstant ? value : Object.freeze(copy);
 }
 
+/** What a schema has made a value from. */
+interface Origin {
+  /** The parsed JSON at the value's place, or undefined where the schema has filled in a default. */
+  readonly stored: unknown;
+}
+
+/** Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. That is no default. */
+function isLookedUp({ stored }: Origin): boolean {
+  return stored !== undefined && typeof stored !== 'object';
+}
+
 /**
- * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. With
- * `isFaithful`, frozen objects stay frozen, and constants and custom objects are shared too.
+ * Copies plain objects, arrays, maps, sets, dates and bytes. Instances of other classes are shared, as they may have private state. For a
+ * schema's output, which has an `origin`, frozen objects stay frozen, and constants and custom objects are shared too.
  */
-export function copyOf<Type>(
-  value: Type,
-  isFaithful: boolean = false,
-  copies: Map<unknown, unknown> = new Map(),
-): Type {
-  if (typeof value !== 'object' || value === null || (isFaithful && isCustom(value))) return value;
+export function copyOf<Type>(value: Type, origin?: Origin, copies: Map<unknown, unknown> = new Map()): Type {
+  if (typeof value !== 'object' || value === null || (origin && (isLookedUp(origin) || isCustom(value)))) return value;
   if (copies.has(value)) return copies.get(value) as Type;
   const copy = shallowCopyOf(value);
   if (copy === undefined) return value;
   copies.set(value, copy);
   if (copy instanceof Map) {
-    for (const [key, item] of copy) copy.set(key, copyOf(item, isFaithful, copies));
+    for (const [key, item] of copy) copy.set(key, copyOf(item, origin, copies));
   } else if (copy instanceof Set) {
     const items = [...copy];
     copy.clear();
-    for (const item of items) copy.add(copyOf(item, isFaithful, copies));
+    for (const item of items) copy.add(copyOf(item, origin, copies));
   } else if (!(copy instanceof Uint8Array)) {
-    for (const [field, item] of Object.entries(copy)) Reflect.set(copy, field, copyOf(item, isFaithful, copies));
+    for (const [field, item] of Object.entries(copy)) {
+      const inner = origin && { stored: (origin.stored as Record<string, unknown> | null | undefined)?.[field] };
+      Reflect.set(copy, field, copyOf(item, inner, copies));
+    }
   }
   // Remove the finished copy from `copies`, because the map exists only to detect cycles. As a result, an object that two fields share is
   // copied twice.
   copies.delete(value);
-  return (isFaithful && Object.isFrozen(value) ? frozen(value, copy) : copy) as Type;
+  return (origin && Object.isFrozen(value) ? frozen(value, copy) : copy) as Type;
 }
 
 function shallowCopyOf(value: object): object | undefined {

@@ -79,7 +79,10 @@ export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<I
       return json;
     },
     // A schema puts the same default object into every value. A reader who changed that object would change all other records.
-    decode: async (bytes) => copyOf(await check(parsed(bytes)), true),
+    decode: async (bytes) => {
+      const stored = parsed(bytes);
+      return copyOf(await check(stored), { stored });
+    },
     checkOutput: async (value) => {
       try {
         await check(value);

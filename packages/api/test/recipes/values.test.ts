@@ -37,7 +37,7 @@ test('callers cannot mutate an initial value or a default', async () => {
 
 test("a transform's constants and custom objects are not copied", async () => {
   const store = testStore();
-  await store.kv.put('v', '1');
+  await store.kv.put('v', '{}');
   const outputs = [
     Object.freeze({ plan: 'pro', features: Object.freeze(['mail']) }),
     Object.defineProperty({}, 'total', { get: () => 1, enumerable: true }),
@@ -45,9 +45,23 @@ test("a transform's constants and custom objects are not copied", async () => {
     new (class extends Array {})(),
   ];
   for (const output of outputs) {
-    const schema = n.transform(() => ({ output }));
+    const schema = z.object({}).transform(() => ({ output }));
     assert.equal((await store.value('v', schema).get())?.output, output);
   }
+});
+
+test('a constant that a transform looks up keeps its identity, beside a default that is copied', async () => {
+  const store = testStore();
+  await store.kv.put('v', '{"plans":["pro"]}');
+  const plans = { pro: { features: ['mail'] } };
+  const wallet = { cards: [] };
+  const schema = z.object({
+    plans: z.array(z.literal('pro').transform((name) => plans[name])),
+    wallet: z.object({ cards: z.array(n) }).default(wallet),
+  });
+  const read = await store.value('v', schema).get();
+  assert.equal(read?.plans[0], plans.pro);
+  assert.notEqual(read.wallet.cards, wallet.cards);
 });
 
 test('an initial value is an output of its schema', async () => {
