@@ -1,11 +1,12 @@
 #!/bin/bash
 # Writes the guest's disk, kernel and initrd into the directory $1: Debian 13 with systemd, Docker, an NFS server, and the host's Node.js.
-# The disk holds nothing of Quorate, so it serves every commit.
+# It also has what a kubelet needs to run pods. The disk holds nothing of Quorate, so it serves every commit.
 set -euo pipefail
 tree=$1/tree
 packages=(
   linux-image-amd64 systemd-sysv libnss-systemd udev dbus xfsprogs e2fsprogs nfs-kernel-server
   docker.io docker-cli docker-buildx docker-compose busybox-static etcd-client curl openssl procps iproute2 libatomic1
+  containerd crun containernetworking-plugins iptables
 )
 
 # The initrd only has to find the disk. With all drivers, the emulator would need long to unpack it.
