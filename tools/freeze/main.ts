@@ -1,5 +1,5 @@
 /**
- * Freezes a release for the tests of later ones: its programs, data that they wrote, and its public names.
+ * Freezes a release for the tests of later ones: its programs, data that they wrote, its Helm chart, and its public names.
  *
  * An argument names the built checkout of the release. Default: this repository, which gets the files in either case.
  */
@@ -7,6 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { frozenFile, type Part, pack, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
 import { ROOT } from '../files.js';
+import { chartOf } from './chart.js';
 import { dataOf } from './data.js';
 import { namesOf } from './names.js';
 import { programsOf } from './programs.js';
@@ -23,7 +24,7 @@ const { version } = JSON.parse(readFileSync(path.join(checkout, 'package.json'),
   version: ReleaseVersion;
 };
 
-const PARTS: readonly Part[] = ['programs', 'data', 'names'];
+const PARTS: readonly Part[] = ['programs', 'data', 'chart', 'names'];
 const shown = (part: Part): string => path.relative(ROOT, frozenFile(part, version));
 const existing = PARTS.filter((part) => existsSync(frozenFile(part, version))).map(shown);
 if (existing.length > 0) fail(`${version} is frozen already. If it is not published yet, remove ${existing.join(' ')}`);
@@ -32,6 +33,7 @@ if (existing.length > 0) fail(`${version} is frozen already. If it is not publis
 const contents: Readonly<Record<Part, Buffer>> = {
   names: Buffer.from(await namesOf(version, path.join(checkout, 'api-report'), programs)),
   programs: pack('programs', programsOf(programs)),
+  chart: pack('chart', chartOf(checkout)),
   data: pack('data', await dataOf(programs)),
 };
 for (const part of PARTS) {

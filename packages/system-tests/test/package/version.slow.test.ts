@@ -30,7 +30,9 @@ test('the packages, the chart and the changelog have the version that the progra
 
 test('the previous release is frozen', () => {
   const version = previousRelease();
-  const missing = (['programs', 'data', 'names'] as const).filter((part) => !existsSync(frozenFile(part, version)));
+  const missing = (['programs', 'data', 'chart', 'names'] as const).filter(
+    (part) => !existsSync(frozenFile(part, version)),
+  );
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);
 });

@@ -1,7 +1,7 @@
 /**
  * Finds, packs and unpacks the files that tools/freeze keeps of each release.
  *
- * An archive is gzipped JSON that maps each file's path to its content: text for programs, and Base64 for data.
+ * An archive is gzipped JSON that maps each file's path to its content: text for programs and the chart, and Base64 for data.
  */
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -9,16 +9,17 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 export type ReleaseVersion = `${number}.${number}.${number}`;
-export type Part = 'programs' | 'data' | 'names';
+export type Part = 'programs' | 'data' | 'chart' | 'names';
 type Archive = Exclude<Part, 'names'>;
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
-const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8', data: 'base64' };
+const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8', data: 'base64', chart: 'utf8' };
 
 export function frozenFile(part: Part, version: ReleaseVersion): string {
   const files: Readonly<Record<Part, string>> = {
     programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
     data: `packages/system-tests/test/fixtures/data-${version}.json.gz`,
+    chart: `packages/system-tests/test/fixtures/chart-${version}.json.gz`,
     names: `api-report/released/${version}.txt`,
   };
   return path.join(ROOT, files[part]);
