@@ -5,10 +5,10 @@ kind: NetworkPolicy
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 spec:
   podSelector:
@@ -36,13 +36,15 @@ kind: PodDisruptionBudget
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 spec:
   maxUnavailable: 1
+  # Without a majority no pod is ready, and the budget would block the drain of every member's node.
+  unhealthyPodEvictionPolicy: AlwaysAllow
   selector:
     matchLabels:
       app.kubernetes.io/name: quorate
@@ -56,12 +58,29 @@ kind: ServiceAccount
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 automountServiceAccountToken: false
+---
+# Source: quorate/templates/bootstrap.yaml
+# The settings that depend on the number of replicas. A container reads them when it starts, so a change restarts no pod.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: quorate-bootstrap
+  labels:
+    app.kubernetes.io/instance: quorate
+    app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
+    helm.sh/chart: quorate-0.9.0
+data:
+  QUORATE_EXPECT: "3"
+  SERVICE_RAFT_JOIN_ADDR: quorate-0.quorate-headless:2379,quorate-1.quorate-headless:2379,quorate-2.quorate-headless:2379,quorate-3.quorate-headless:2379,quorate-4.quorate-headless:2379,quorate:2379
+
 ---
 # Source: quorate/templates/scripts.yaml
 apiVersion: v1
@@ -69,10 +88,10 @@ kind: ConfigMap
 metadata:
   name: quorate-scripts
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 data:
   leave.mjs: |
@@ -116,7 +135,8 @@ data:
     // 0 is a cluster that is to rest, and a StatefulSet that is deleted may come back: neither removes anybody.
     async function podsWanted() {
       const { status, body } = await askKubernetes();
-      if (status === 404) return 0;
+      // `helm uninstall` also deletes the pod's account (401) and its role (403).
+      if ([401, 403, 404].includes(status)) return 0;
       if (status !== 200) throw new Error(`Kubernetes answers ${status}: ${body}`);
       const { metadata, spec } = JSON.parse(body);
       return metadata.deletionTimestamp === undefined ? spec.replicas : 0;
@@ -145,11 +165,11 @@ data:
   backup.mjs: |
     // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
     //
-    //   node backup.mjs <directory> <files to keep>
+    //   node backup.mjs <directory> <files to keep> [--first]
     import { spawnSync } from 'node:child_process';
     import { readdirSync, rmSync, statfsSync, statSync } from 'node:fs';
     
-    const [folder, keep] = process.argv.slice(2);
+    const [folder, keep, flag] = process.argv.slice(2);
     const name = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}.db`;
     const BACKUP = /^quorate-[\d-]+T[\d-]+\.db$/;
     // A job that was killed leaves such a file behind.
@@ -176,6 +196,8 @@ data:
       return newest === undefined || bavail * bsize >= statSync(newest).size;
     }
     
+    // A release that is installed again is empty until its restore. Its first backup must not displace the file that the restore needs.
+    if (flag === '--first' && files(BACKUP).length > 0) process.exit(0);
     for (const file of files(UNFINISHED)) rmSync(file);
     while (!hasRoomForAnother() && removeOldest());
     for (;;) {
@@ -197,10 +219,10 @@ kind: ConfigMap
 metadata:
   name: quorate-settings
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 data:
   live.env: |
@@ -213,10 +235,10 @@ kind: Role
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 rules:
   # To see how many pods there are to be.
@@ -231,10 +253,10 @@ kind: RoleBinding
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 roleRef:
   apiGroup: rbac.authorization.k8s.io
@@ -253,10 +275,10 @@ kind: Service
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
     app.kubernetes.io/component: client
 spec:
@@ -277,10 +299,10 @@ kind: Service
 metadata:
   name: quorate-headless
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
 spec:
   clusterIP: None
@@ -302,11 +324,15 @@ kind: StatefulSet
 metadata:
   name: quorate
   labels:
-    app.kubernetes.io/name: quorate
     app.kubernetes.io/instance: quorate
-    app.kubernetes.io/version: "0.9.0"
     app.kubernetes.io/managed-by: Helm
+    app.kubernetes.io/name: quorate
+    app.kubernetes.io/version: 0.9.0
     helm.sh/chart: quorate-0.9.0
+  # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
+  annotations:
+    quorate/members: "3"
+    quorate/pod-checksum: "a6497a2c630bc59341b160f8009b1d0b41dc432285f12c6d800d2d83eff2bfd4"
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -322,12 +348,12 @@ spec:
   template:
     metadata:
       labels:
-        app.kubernetes.io/name: quorate
-        app.kubernetes.io/instance: quorate
-        app.kubernetes.io/version: "0.9.0"
-        app.kubernetes.io/managed-by: Helm
-        helm.sh/chart: quorate-0.9.0
         app.kubernetes.io/component: member
+        app.kubernetes.io/instance: quorate
+        app.kubernetes.io/managed-by: Helm
+        app.kubernetes.io/name: quorate
+        app.kubernetes.io/version: 0.9.0
+        helm.sh/chart: quorate-0.9.0
     spec:
       serviceAccountName: quorate
       automountServiceAccountToken: true
@@ -340,6 +366,17 @@ spec:
         runAsUser: 65532
         seccompProfile:
           type: RuntimeDefault
+      affinity:
+        podAntiAffinity:
+          preferredDuringSchedulingIgnoredDuringExecution:
+          - podAffinityTerm:
+              labelSelector:
+                matchLabels:
+                  app.kubernetes.io/component: member
+                  app.kubernetes.io/instance: quorate
+                  app.kubernetes.io/name: quorate
+              topologyKey: kubernetes.io/hostname
+            weight: 100
       topologySpreadConstraints:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
@@ -363,6 +400,9 @@ spec:
           imagePullPolicy: IfNotPresent
           args:
             - serve
+          envFrom:
+            - configMapRef:
+                name: quorate-bootstrap
           env:
             - name: POD_NAME
               valueFrom:
@@ -384,10 +424,6 @@ spec:
               value: $(POD_NAME).quorate-headless.$(POD_NAMESPACE).svc:2379
             - name: QUORATE_RAFT_ADVERTISE_ADDRESS
               value: $(POD_NAME).quorate-headless.$(POD_NAMESPACE).svc:2380
-            - name: QUORATE_EXPECT
-              value: "3"
-            - name: SERVICE_RAFT_JOIN_ADDR
-              value: quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-1.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-2.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-3.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate-4.quorate-headless.$(POD_NAMESPACE).svc:2379,quorate:2379
             # A pod that was scaled away and comes back finds its old volume.
             - name: QUORATE_REJOIN
               value: "true"
@@ -403,7 +439,8 @@ spec:
             - name: peer
               containerPort: 2380
           startupProbe:
-            httpGet: { path: /readyz, port: client }
+            # This check needs no leader, because a restart does not help a member that waits for a majority.
+            httpGet: { path: /readyz/serializable_read, port: client }
             failureThreshold: 300
             periodSeconds: 2
             timeoutSeconds: 5

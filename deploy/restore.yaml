@@ -1,19 +1,6 @@
 # Fills the first pod's volume from a backup: docs/operating/kubernetes.md, "Restore", has the steps. Set the image, the file and its
-# claim. The other names assume the release quorate in the namespace quorate.
-apiVersion: v1
-kind: PersistentVolumeClaim
-metadata:
-  name: data-quorate-0
-  labels:
-    app.kubernetes.io/name: quorate
-    app.kubernetes.io/instance: quorate
-    app.kubernetes.io/component: member
-spec:
-  accessModes: [ReadWriteOnce]
-  resources:
-    requests:
-      storage: 8Gi
----
+# claim. The other names assume the release quorate in the namespace quorate. If the members have a nodeSelector, an affinity or
+# tolerations, give this pod the same: the new volume may stay on this pod's node.
 apiVersion: v1
 kind: Pod
 metadata:

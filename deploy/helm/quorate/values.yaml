@@ -8,11 +8,19 @@ image:
   repository: quorate
   # Default: the chart's appVersion.
   tag: ""
+  # sha256:..., in place of the tag.
+  digest: ""
   pullPolicy: IfNotPresent
   pullSecrets: []
 
 nameOverride: ""
 fullnameOverride: ""
+# Labels of every object and pod.
+commonLabels: {}
+
+updateStrategy:
+  # With OnDelete, an upgrade restarts no pod: each gets the change when you delete it.
+  type: RollingUpdate
 
 # Further settings of every member, such as QUORATE_QUOTA_BYTES; see `quorate serve --help`.
 extraEnvVars: []
@@ -27,6 +35,10 @@ liveSettings: {}
 
 # Further flags of `quorate serve`.
 extraArgs: []
+
+# Further volumes of the members' pods, and their mounts.
+extraVolumes: []
+extraVolumeMounts: []
 
 tls:
   # Makes CAs and certificates for each port that has no Secret below. Clients get theirs in the Secret <fullname>-client.
@@ -72,6 +84,7 @@ ui:
 persistence:
   # Without it a pod that restarts has lost its data and gets it back from the others. If all stop, everything is lost.
   enabled: true
+  # A later change of the size or the class needs the steps in docs/operating/kubernetes.md.
   size: 8Gi
   storageClass: ""
   accessModes: [ReadWriteOnce]
@@ -110,6 +123,9 @@ networkPolicy:
   egress: []
   # - ports: [{ port: 443 }, { port: 6443 }]
 
+# "soft": members share a node only if they must. "hard": a pod stays Pending until it has a node of its own. "": no such rule.
+# The rule is added to `affinity`.
+podAntiAffinityPreset: soft
 # Default: spread over zones and nodes where possible.
 topologySpreadConstraints: []
 affinity: {}
@@ -136,6 +152,10 @@ containerSecurityContext:
     drop: [ALL]
 
 serviceAccount:
+  # False: the account `name` exists already.
+  create: true
+  # Default: <fullname>.
+  name: ""
   annotations: {}
 
 scaleDown:
@@ -151,7 +171,7 @@ terminationGracePeriodSeconds: 60
 startupProbe:
   periodSeconds: 2
   timeoutSeconds: 5
-  # A member that reads a large log, or waits for the others, gets ten minutes to start.
+  # A member that reads a large log, or is empty and waits for the others, gets ten minutes to start.
   failureThreshold: 300
 readinessProbe:
   periodSeconds: 5
@@ -191,6 +211,10 @@ backup:
     storageClass: ""
     accessModes: [ReadWriteOnce]
   resources: {}
+  # The job does not inherit the members' values of these names.
+  nodeSelector: {}
+  tolerations: []
+  podAnnotations: {}
 
 # The leader uploads every write within about a second. This is independent of `backup` above.
 continuousBackup:

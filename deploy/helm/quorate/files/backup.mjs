@@ -1,10 +1,10 @@
 // Saves the cluster to a new file. Old files make room for it, but the newest one stays until its successor is complete.
 //
-//   node backup.mjs <directory> <files to keep>
+//   node backup.mjs <directory> <files to keep> [--first]
 import { spawnSync } from 'node:child_process';
 import { readdirSync, rmSync, statfsSync, statSync } from 'node:fs';
 
-const [folder, keep] = process.argv.slice(2);
+const [folder, keep, flag] = process.argv.slice(2);
 const name = `quorate-${new Date().toISOString().slice(0, 19).replaceAll(':', '-')}.db`;
 const BACKUP = /^quorate-[\d-]+T[\d-]+\.db$/;
 // A job that was killed leaves such a file behind.
@@ -31,6 +31,8 @@ function hasRoomForAnother() {
   return newest === undefined || bavail * bsize >= statSync(newest).size;
 }
 
+// A release that is installed again is empty until its restore. Its first backup must not displace the file that the restore needs.
+if (flag === '--first' && files(BACKUP).length > 0) process.exit(0);
 for (const file of files(UNFINISHED)) rmSync(file);
 while (!hasRoomForAnother() && removeOldest());
 for (;;) {

@@ -38,7 +38,8 @@ function askKubernetes() {
 // 0 is a cluster that is to rest, and a StatefulSet that is deleted may come back: neither removes anybody.
 async function podsWanted() {
   const { status, body } = await askKubernetes();
-  if (status === 404) return 0;
+  // `helm uninstall` also deletes the pod's account (401) and its role (403).
+  if ([401, 403, 404].includes(status)) return 0;
   if (status !== 200) throw new Error(`Kubernetes answers ${status}: ${body}`);
   const { metadata, spec } = JSON.parse(body);
   return metadata.deletionTimestamp === undefined ? spec.replicas : 0;

@@ -21,15 +21,49 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/component: member
 {{- end -}}
 
+{{/* Takes a list: the chart's context, and maps of further labels. commonLabels cannot replace a label that a selector uses. */}}
+{{- define "quorate.labelsWith" -}}
+{{- $root := first . -}}
+{{- $labels := dict "app.kubernetes.io/version" $root.Chart.AppVersion "helm.sh/chart" (printf "%s-%s" $root.Chart.Name $root.Chart.Version) -}}
+{{- $common := omit ($root.Values.commonLabels | default dict) "app.kubernetes.io/component" -}}
+{{- $fixed := set (include "quorate.selector" $root | fromYaml) "app.kubernetes.io/managed-by" $root.Release.Service -}}
+{{- range concat (list $common $fixed) (rest .) -}}
+{{- $labels = mergeOverwrite $labels (. | default dict) -}}
+{{- end -}}
+{{- toYaml $labels -}}
+{{- end -}}
+
 {{- define "quorate.labels" -}}
-{{ include "quorate.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
-helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version }}
+{{- include "quorate.labelsWith" (list .) -}}
 {{- end -}}
 
 {{- define "quorate.image" -}}
-{{- with .Values.image.registry }}{{ . }}/{{ end }}{{ .Values.image.repository }}:{{ default .Chart.AppVersion .Values.image.tag }}
+{{- with .Values.image.registry }}{{ . }}/{{ end }}{{ .Values.image.repository }}
+{{- with .Values.image.digest }}@{{ . }}{{ else }}:{{ default .Chart.AppVersion .Values.image.tag }}{{ end }}
+{{- end -}}
+
+{{- define "quorate.serviceAccount" -}}
+{{- .Values.serviceAccount.name | default (include "quorate.fullname" .) -}}
+{{- end -}}
+
+{{/*
+The given affinity, and the rule that keeps members apart. The spread constraints are not enough: the scheduler ignores all of them for a
+node without a zone label. The reused values of an older chart have no preset.
+*/}}
+{{- define "quorate.affinity" -}}
+{{- $affinity := deepCopy (.Values.affinity | default dict) -}}
+{{- with dig "podAntiAffinityPreset" "soft" .Values.AsMap -}}
+{{- $selector := dict "matchLabels" (include "quorate.memberSelector" $ | fromYaml) -}}
+{{- $rule := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" $selector -}}
+{{- $kind := "requiredDuringSchedulingIgnoredDuringExecution" -}}
+{{- if eq . "soft" -}}
+{{- $kind = "preferredDuringSchedulingIgnoredDuringExecution" -}}
+{{- $rule = dict "weight" 100 "podAffinityTerm" $rule -}}
+{{- end -}}
+{{- $rules := $affinity.podAntiAffinity | default dict -}}
+{{- $_ := set $affinity "podAntiAffinity" (set $rules $kind (append (get $rules $kind | default list) $rule)) -}}
+{{- end -}}
+{{- toYaml $affinity -}}
 {{- end -}}
 
 {{/* The settings that extraEnvVars and extraArgs give, as one text in the spelling of variables. */}}
@@ -60,16 +94,18 @@ A release without replicas counts as three, because it may be scaled up with kub
 
 {{/*
 The pods, and then the client Service. Empty first pods must find the later ones, or they bootstrap a second cluster, and the Service leads
-only to pods that are ready. The list has at least five pods, so that scaling up to five changes no setting and restarts no pod.
+only to pods that are ready. The list has at least five pods, so that `kubectl scale` works up to five.
 A single replica has no later pods, and would wait for ever in a network that does not refuse connections to an empty Service.
-The pods have their long names, because Node.js matches no certificate's wildcard against a name of two labels.
+With TLS the pods have their long names, because Node.js matches no certificate's wildcard against a name of two labels. The short names
+let rendered manifests work in any namespace.
 */}}
 {{- define "quorate.joinAddresses" -}}
 {{- $name := include "quorate.fullname" . -}}
 {{- $isSingle := eq (int .Values.replicaCount) 1 -}}
+{{- $domain := ternary "" (printf ".%s.svc" .Release.Namespace) (empty (include "quorate.clientSecret" .)) -}}
 {{- $addresses := list -}}
 {{- range $ordinal := until (ternary 1 (max 5 .Values.replicaCount) $isSingle | int) -}}
-{{- $addresses = append $addresses (printf "%s-%d.%s-headless.$(POD_NAMESPACE).svc:2379" $name $ordinal $name) -}}
+{{- $addresses = append $addresses (printf "%s-%d.%s-headless%s:2379" $name $ordinal $name $domain) -}}
 {{- end -}}
 {{- if not $isSingle -}}
 {{- $addresses = append $addresses (printf "%s:%d" $name (int .Values.service.port)) -}}

@@ -1,7 +1,12 @@
 {{- $name := include "quorate.fullname" . -}}
-{{- $clientSecret := include "quorate.clientSecret" . -}}
 {{- if .Values.backup.enabled }}
 {{- with .Values.backup }}
+{{- $claim := .persistence.existingClaim | default (printf "%s-backup" $name) }}
+{{- $pod := merge (dict "root" $ "component" "backup") (pick . "podAnnotations" "nodeSelector" "tolerations" "resources") }}
+{{- $_ := set $pod "command" (list "/usr/local/bin/node" "/scripts/backup.mjs" "/backup" (toString .keep)) }}
+{{- $scripts := dict "name" "scripts" "configMap" (dict "name" (printf "%s-scripts" $name)) }}
+{{- $_ := set $pod "volumes" (list (dict "name" "backup" "persistentVolumeClaim" (dict "claimName" $claim)) $scripts) }}
+{{- $_ := set $pod "mounts" (list (dict "name" "backup" "mountPath" "/backup") (dict "name" "scripts" "mountPath" "/scripts" "readOnly" true)) }}
 apiVersion: batch/v1
 kind: CronJob
 metadata:
@@ -15,65 +20,7 @@ spec:
       backoffLimit: 3
       # No job starts while another is unfinished, so a pod that stays pending would stop all later backups.
       activeDeadlineSeconds: {{ .deadlineSeconds | default 3600 | int }}
-      template:
-        metadata:
-          labels:
-            {{- include "quorate.labels" $ | nindent 12 }}
-            app.kubernetes.io/component: backup
-        spec:
-          restartPolicy: Never
-          automountServiceAccountToken: false
-          securityContext: {{- toYaml $.Values.podSecurityContext | nindent 12 }}
-          {{- with $.Values.image.pullSecrets }}
-          imagePullSecrets: {{- toYaml . | nindent 12 }}
-          {{- end }}
-          containers:
-            - name: backup
-              image: {{ include "quorate.image" $ }}
-              imagePullPolicy: {{ $.Values.image.pullPolicy }}
-              command: [/usr/local/bin/node, /scripts/backup.mjs, /backup, {{ .keep | quote }}]
-              env:
-                - name: QUORATE_ENDPOINTS
-                  value: {{ $name }}:{{ $.Values.service.port }}
-                {{- with include "quorate.commandSecurityEnv" $ }}
-                {{- . | trim | nindent 16 }}
-                {{- end }}
-              securityContext: {{- toYaml $.Values.containerSecurityContext | nindent 16 }}
-              resources: {{- toYaml .resources | nindent 16 }}
-              volumeMounts:
-                - name: backup
-                  mountPath: /backup
-                - name: scripts
-                  mountPath: /scripts
-                  readOnly: true
-                {{- if $clientSecret }}
-                - name: client-tls
-                  mountPath: /tls/client
-                  readOnly: true
-                {{- end }}
-                {{- if ($.Values.auth).enabled }}
-                - name: auth
-                  mountPath: /auth
-                  readOnly: true
-                {{- end }}
-          volumes:
-            - name: backup
-              persistentVolumeClaim:
-                claimName: {{ default (printf "%s-backup" $name) .persistence.existingClaim }}
-            - name: scripts
-              configMap:
-                name: {{ $name }}-scripts
-            {{- with $clientSecret }}
-            - name: client-tls
-              secret:
-                secretName: {{ . }}
-            {{- end }}
-            {{- if ($.Values.auth).enabled }}
-            - name: auth
-              secret:
-                secretName: {{ include "quorate.authSecret" $ }}
-                items: [{ key: root-password, path: root-password }]
-            {{- end }}
+      template: {{- include "quorate.clientPod" $pod | nindent 8 }}
 {{- if not .persistence.existingClaim }}
 ---
 apiVersion: v1
@@ -92,6 +39,22 @@ spec:
   resources:
     requests:
       storage: {{ .persistence.size }}
+{{- if ne (dig "status" "phase" "" (lookup "v1" "PersistentVolumeClaim" $.Release.Namespace $claim)) "Bound" }}
+{{- $first := include "quorate.clientPod" (set $pod "command" (append $pod.command "--first")) }}
+---
+# Most storage classes bind a claim only when a pod uses it, and `helm --wait` waits for that.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  # The pod of a job cannot change, so another pod needs another name.
+  name: {{ $name }}-first-backup-{{ sha256sum $first | trunc 8 }}
+  labels: {{- include "quorate.labels" $ | nindent 4 }}
+spec:
+  # In a new release, the first attempts may come before the members are ready.
+  backoffLimit: 10
+  activeDeadlineSeconds: {{ .deadlineSeconds | default 3600 | int }}
+  template: {{- $first | nindent 4 }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- end }}

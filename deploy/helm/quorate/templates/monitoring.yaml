@@ -5,11 +5,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "quorate.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  labels: {{- include "quorate.labelsWith" (list $ .labels) | nindent 4 }}
 spec:
   selector:
     matchLabels:
@@ -28,11 +24,7 @@ apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
   name: {{ $name }}
-  labels:
-    {{- include "quorate.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  labels: {{- include "quorate.labelsWith" (list $ .labels) | nindent 4 }}
 spec:
   {{- $.Files.Get "files/alerts.yaml" | replace "job=\"quorate\"" (printf "job=%q,namespace=%q" $name $.Release.Namespace) | nindent 2 }}
 {{- end }}
@@ -44,11 +36,7 @@ apiVersion: v1
 kind: ConfigMap
 metadata:
   name: {{ $name }}-dashboard
-  labels:
-    {{- include "quorate.labels" $ | nindent 4 }}
-    {{- with .labels }}
-    {{- toYaml . | nindent 4 }}
-    {{- end }}
+  labels: {{- include "quorate.labelsWith" (list $ .labels) | nindent 4 }}
 data:
   quorate.json: |
     {{- $.Files.Get "files/dashboard.json" | nindent 4 }}

@@ -1,13 +1,18 @@
 {{- $name := include "quorate.fullname" . -}}
+{{- $account := include "quorate.serviceAccount" . -}}
+{{- if dig "create" true .Values.serviceAccount -}}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ $name }}
+  name: {{ $account }}
   labels: {{- include "quorate.labels" . | nindent 4 }}
   {{- with .Values.serviceAccount.annotations }}
   annotations: {{- toYaml . | nindent 4 }}
   {{- end }}
 automountServiceAccountToken: false
+{{- else if not .Values.serviceAccount.name }}
+{{- fail "serviceAccount.create=false needs serviceAccount.name, the name of an existing account" }}
+{{- end }}
 {{- if .Values.scaleDown.removeMembers }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -33,6 +38,6 @@ roleRef:
   name: {{ $name }}
 subjects:
   - kind: ServiceAccount
-    name: {{ $name }}
+    name: {{ $account }}
     namespace: {{ .Release.Namespace }}
 {{- end }}

@@ -20,7 +20,7 @@ spec:
         spec:
           restartPolicy: Never
           # A cloud's role for the bucket is bound to this account.
-          serviceAccountName: {{ include "quorate.fullname" . }}
+          serviceAccountName: {{ include "quorate.serviceAccount" . }}
           automountServiceAccountToken: false
           securityContext: {{- toYaml .Values.podSecurityContext | nindent 12 }}
           {{- with .Values.image.pullSecrets }}
