@@ -34,11 +34,12 @@ describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs
   async function job(
     sizes: Readonly<Record<string, number>>,
     endpoint = cluster.addresses().join(),
+    ...flags: readonly string[]
   ): Promise<string[]> {
     const fill = Object.entries(sizes).map(([file, size]) => `head -c ${size}K /dev/zero > ${file}`);
     const steps = ['mount -t tmpfs -o size=1m none "$0"', 'cd "$0"', ...fill];
     const script = `${steps.join(' && ')} && { QUORATE_ENDPOINTS=${endpoint} "$@" >&2; echo $?; LC_ALL=C ls -A; }`;
-    const backup = [process.execPath, path.join(CHART, 'files', 'backup.mjs'), '/backup', '28'];
+    const backup = [process.execPath, path.join(CHART, 'files', 'backup.mjs'), '/backup', '28', ...flags];
     const [code = '', ...files] = (await place.run(['unshare', '-rm', 'sh', '-c', script, '/backup', ...backup]))
       .trim()
       .split('\n');
@@ -52,6 +53,11 @@ describe('a backup of 400 KiB on a volume of 1 MiB', { skip: !mayMount && 'needs
   it('makes more room when the data has grown, and removes what a killed job has left', async () => {
     const sizes = { [FIRST]: 300, [SECOND]: 300, [THIRD]: 100, [`.${THIRD}.7.part`]: 100 };
     assert.deepEqual(await job(sizes), ['0', SECOND, THIRD, NEW]);
+  });
+
+  it('is the first backup only on a volume without any', async () => {
+    assert.deepEqual(await job({}, undefined, '--first'), ['0', NEW]);
+    assert.deepEqual(await job({ [FIRST]: 100 }, undefined, '--first'), ['0', FIRST]);
   });
 
   it('fails rather than remove the newest file', async () => {

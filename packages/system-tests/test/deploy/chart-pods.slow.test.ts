@@ -72,6 +72,16 @@ async function restoresFromSurvivor({ pods, release }: Installed): Promise<void>
   const survivor = pods.cluster.member('quorate-2');
   await pods.cluster.waitFor(async () => (await survivor.status())?.leaderId === 0, 'the survivor has no leader');
   await pods.exec('quorate-2', 'quorate', 'snapshot', 'save', '--stale', '/data/survivor.db');
+  await pods.restart('quorate-2');
+  const { startupProbe } = release.get('StatefulSet', 'quorate').spec.template.spec.containers[0];
+  await pods.cluster.waitFor(async () => {
+    const answer = await callerWith({})({
+      address: survivor.address,
+      method: 'GET',
+      path: startupProbe?.httpGet.path ?? '',
+    });
+    return answer.kind === 'answer' && answer.status === 200;
+  }, 'the survivor passes its startup probe without a majority');
   await pods.scale(0);
   for (const claim of ['data-quorate-0', 'data-quorate-1']) pods.deleteClaim(claim);
   release.apply(RESTORE.replace(/(?<=\/backup\/).*/, 'survivor.db').replace(': quorate-backup', ': data-quorate-2'));

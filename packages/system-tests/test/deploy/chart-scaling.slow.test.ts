@@ -1,16 +1,15 @@
-/** Scales and kills the chart's pods while clients write, once plain and once with TLS and users. */
+/** Scales and kills the chart's pods while clients write. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { underLoad, writesGoOn } from '../processes/support.js';
-import { type Caller, callerWith, MODES } from './callers.js';
+import { type Caller, callerWith } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';
 import type { Pods } from './pods.js';
 import { VALUES } from './release.js';
 
 /** Returns a caller with a token, so that a member does not hash the password for each client after each start. */
-async function loggedIn({ credentials: { tls, rootPassword: password }, caller, cluster }: Pods): Promise<Caller> {
-  if (password === undefined) return caller;
+async function loggedIn({ credentials: { tls, rootPassword: password }, cluster }: Pods): Promise<Caller> {
   const body = { name: 'root', password };
   const answer = await cluster.member('quorate-0').call({ method: 'POST', path: '/v3/auth/authenticate', body });
   assert.ok(answer.kind === 'answer' && answer.status === 200, JSON.stringify(answer));
@@ -66,10 +65,6 @@ test('empty first pods bootstrap no cluster beside later pods that have lost the
   withRelease(t, ['--set', 'replicaCount=5,extraArgs[0]=--quorate-log-level=debug'], waitsForLaterPods),
 );
 
-for (const mode of MODES) {
-  test(
-    `${mode}: pods are scaled from 3 to 5 to 1 to 3, lose volumes and are killed, and no write is lost`,
-    ON_LINUX,
-    (t) => withRelease(t, VALUES[mode], survivesScalingAndLosses),
-  );
-}
+test('pods are scaled from 3 to 5 to 1 to 3, lose volumes and are killed, and no write is lost', ON_LINUX, (t) =>
+  withRelease(t, VALUES['with TLS and users'], survivesScalingAndLosses),
+);

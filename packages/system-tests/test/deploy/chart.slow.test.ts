@@ -1,4 +1,4 @@
-/** Tests what the Helm chart renders. chart-pods.slow.test.ts and chart-scaling.slow.test.ts run the result. */
+/** Tests what the Helm chart renders. The other chart-*.slow.test.ts run the result. */
 import assert from 'node:assert/strict';
 import { X509Certificate } from 'node:crypto';
 import { readdirSync, readFileSync } from 'node:fs';
@@ -38,9 +38,16 @@ for (const mode of MODES) {
 }
 
 test('kubernetes.yaml is the output of the chart', async (t) => {
-  const rendered = await toolFor(t, 'helm')?.run('template', 'quorate', CHART, '--namespace', 'quorate');
+  const rendered = await toolFor(t, 'helm')?.run(
+    'template',
+    'quorate',
+    CHART,
+    '--namespace',
+    'quorate',
+    '--skip-tests',
+  );
   if (rendered === undefined) return;
-  const advice = 'helm template quorate deploy/helm/quorate --namespace quorate > deploy/kubernetes.yaml';
+  const advice = 'helm template quorate deploy/helm/quorate --namespace quorate --skip-tests > deploy/kubernetes.yaml';
   assert.equal(readFileSync(RENDERED, 'utf8'), rendered, advice);
 });
 
@@ -130,6 +137,7 @@ helmTest('values that would have no effect, or stop every pod, are refused', asy
     'auth.rootPassword=a good password': /no effect without auth\.enabled/,
     'auth.existingSecret=mine,auth.joinToken=the-token-of-all-members':
       /leave auth\.rootPassword and auth\.joinToken empty/,
+    'serviceAccount.create=false': /needs serviceAccount\.name/,
     'auth.joinToken=short': /joinToken.*does not match/i,
     'tls.clientRevocationList=x': /needs tls\.generate or tls\.clientSecret/,
     'continuousBackup.url=s3://bucket/prefix': /needs either keySecret, .* or unencrypted=true/,
@@ -159,18 +167,15 @@ helmTest('members have a memory limit, unless the release sizes its memory itsel
   }
 });
 
-helmTest('members ask every pod before they bootstrap, and scaling up to five restarts none', async (release) => {
-  await release.install();
-  const member = memberOf(release);
-  await release.install('--set', 'replicaCount=5');
-  assert.deepEqual(memberOf(release), member);
-  await release.install('--set', 'replicaCount=7');
-  assert.match(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR') ?? '', /,quorate-6\.[^,]+,quorate:2379$/);
-});
-
-helmTest('a single replica asks nobody else before it bootstraps', async (release) => {
-  await release.install('--set', 'replicaCount=1');
-  assert.equal(variableOf(release, 'SERVICE_RAFT_JOIN_ADDR'), 'quorate-0.quorate-headless.$(POD_NAMESPACE).svc:2379');
+helmTest('members ask every pod before they bootstrap, and a single replica asks nobody else', async (release) => {
+  const addresses = {
+    'replicaCount=7': /,quorate-6\.[^,]+,quorate:2379$/,
+    'replicaCount=1': /^quorate-0\.quorate-headless:2379$/,
+  };
+  for (const [values, expected] of Object.entries(addresses)) {
+    await release.install('--set', values);
+    assert.match(release.get('ConfigMap', 'quorate-bootstrap').data['SERVICE_RAFT_JOIN_ADDR'] ?? '', expected);
+  }
 });
 
 helmTest("the values of the web page become the members' settings", async (release) => {

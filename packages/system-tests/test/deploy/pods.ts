@@ -214,6 +214,9 @@ export class Pods {
     });
     const fields: Env = { 'metadata.name': pod, 'metadata.namespace': NAMESPACE };
     const env: Record<string, string> = {};
+    for (const { configMapRef } of container.envFrom ?? []) {
+      Object.assign(env, this.#release.get('ConfigMap', configMapRef.name).data);
+    }
     for (const { name, value, valueFrom } of container.env ?? []) {
       const text = value ?? fields[valueFrom?.fieldRef.fieldPath ?? ''] ?? '';
       env[name] = text.replace(/\$\((\w+)\)/g, (all, other: string) => env[other] ?? all);

@@ -36,9 +36,10 @@ test('actionlint finds nothing in the workflows', async (t) => {
 });
 
 test('shellcheck finds nothing in the scripts', async (t) => {
-  const guest = ['agent', 'build-image', 'common', 'containers', 'power-cuts', 'unit'];
+  const guest = 'packages/system-tests/test/guest';
+  const names = readdirSync(path.join(ROOT, guest), { recursive: true, encoding: 'utf8' });
   const scripts = [
-    ...guest.map((name) => `packages/system-tests/test/guest/${name}.sh`),
+    ...names.filter((name) => name.endsWith('.sh')).map((name) => `${guest}/${name}`),
     '.ci/run',
     '.github/build-image.sh',
     'tools/install-test-tools.sh',

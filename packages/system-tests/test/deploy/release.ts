@@ -31,8 +31,9 @@ export interface Container {
     readonly value?: string;
     readonly valueFrom?: { readonly fieldRef: { readonly fieldPath: string } };
   }[];
+  readonly envFrom?: readonly { readonly configMapRef: { readonly name: string } }[];
   readonly lifecycle?: { readonly preStop: { readonly exec: { readonly command: readonly string[] } } };
-  readonly startupProbe?: { readonly failureThreshold: number };
+  readonly startupProbe?: { readonly failureThreshold: number; readonly httpGet: { readonly path: string } };
   readonly resources?: { readonly limits?: Env };
   readonly volumeMounts: readonly { readonly name: string; readonly mountPath: string }[];
 }
@@ -73,7 +74,7 @@ interface Manifest {
 const KINDS: Readonly<Record<string, readonly string[]>> = {
   v1: ['ConfigMap', 'PersistentVolumeClaim', 'Secret', 'Service', 'ServiceAccount'],
   'apps/v1': ['StatefulSet'],
-  'batch/v1': ['CronJob'],
+  'batch/v1': ['CronJob', 'Job'],
   'networking.k8s.io/v1': ['NetworkPolicy'],
   'policy/v1': ['PodDisruptionBudget'],
   'rbac.authorization.k8s.io/v1': ['Role', 'RoleBinding'],

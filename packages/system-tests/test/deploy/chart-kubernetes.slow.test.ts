@@ -1,0 +1,252 @@
+/** Tests the chart against a real API server, scheduler and controller manager. No container runs: `make test-kubelet` does that. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it, type TestContext } from 'node:test';
+import { skipWithout } from '@quorate/testkit/common/tools';
+import { frozenVersions, unpack } from '@quorate/testkit/releases/frozen';
+import { ControlPlane } from './control-plane.js';
+import { Namespace } from './namespace.js';
+import { CHART } from './tools.js';
+
+const RESTARTING = 'podAnnotations.changed=once';
+const skip = skipWithout('kube-apiserver') || skipWithout('helm') || skipWithout('go');
+let folder: string;
+let plane: ControlPlane;
+
+/** Returns a namespace with nodes of its own, which have these zones. */
+async function open(t: TestContext, zones: readonly string[] = ['']): Promise<Namespace> {
+  const space = await Namespace.create(plane, zones);
+  t.after(() => space.close());
+  return space;
+}
+
+async function installed(t: TestContext, values = '', zones?: readonly string[]): Promise<Namespace> {
+  const space = await open(t, zones);
+  await space.install(values);
+  await space.settle();
+  return space;
+}
+
+async function nodesOf(space: Namespace): Promise<readonly number[]> {
+  return (await space.pods()).map(({ spec }) => Number(spec.nodeName?.at(-1))).toSorted((one, other) => one - other);
+}
+
+function placement(): void {
+  for (const zone of ['', 'a']) {
+    it(`gives each member a node, although one node is far emptier, ${zone ? 'in one zone' : 'without zones'}`, async (t) => {
+      assert.deepEqual(await nodesOf(await installed(t, '', [zone, zone, zone])), [0, 1, 2]);
+    });
+  }
+
+  it('uses every zone', async (t) => {
+    const zones = ['a', 'a', 'a', 'b', 'c'];
+    const used = (await nodesOf(await installed(t, '', zones))).map((node) => zones[node]);
+    assert.deepEqual(used, ['a', 'b', 'c']);
+  });
+
+  it('leaves a pod without a node of its own pending, if the rule is hard', async (t) => {
+    const space = await open(t, ['', '']);
+    await space.install('podAntiAffinityPreset=hard');
+    await space.settle(2);
+    const isExplained = async (): Promise<boolean> =>
+      JSON.stringify(await space.pods()).includes('anti-affinity rules');
+    await plane.until(isExplained, 'the scheduler refuses the third pod');
+  });
+}
+
+function scaling(): void {
+  it('restarts no pod that stays', async (t) => {
+    const space = await installed(t);
+    const [first] = await space.podIds();
+    for (const replicas of [7, 1, 3]) {
+      await space.upgrade(`replicaCount=${replicas}`);
+      await space.settle();
+      const ids = await space.podIds();
+      assert.deepEqual([ids.length, ids[0]], [replicas, first]);
+    }
+  });
+
+  it('is refused where it would cost the majority', async (t) => {
+    const space = await installed(t, 'replicaCount=5');
+    await assert.rejects(space.upgrade(`replicaCount=3,${RESTARTING}`), /would restart while others leave/);
+    space.broken.add('quorate-0');
+    await space.settle(4);
+    await assert.rejects(space.upgrade('replicaCount=2'), /would leave no majority \(not ready: quorate-0\)/);
+    await space.upgrade('replicaCount=3');
+    await space.upgrade('replicaCount=0');
+    await space.upgrade(RESTARTING);
+    await assert.rejects(space.upgrade('replicaCount=1'), /stopped with 3 members/);
+    await space.upgrade('replicaCount=3');
+  });
+
+  it('works with Helm again after kubectl has scaled', async (t) => {
+    const space = await installed(t);
+    await space.shell('kubectl scale statefulset quorate --replicas 5');
+    await space.settle();
+    await space.upgrade('replicaCount=4', '--force-conflicts');
+    await space.settle(4);
+  });
+}
+
+function upgrades(): void {
+  it('that waits can turn the backups on', async (t) => {
+    const space = await installed(t);
+    await space.follow('Backups', 1);
+    assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
+    await space.upgrade('image.tag=next', '--wait');
+    assert.equal(await space.shell('kubectl get jobs --output name'), '');
+  });
+
+  it('restarts no healthy pod while an earlier one is down', async (t) => {
+    const space = await installed(t);
+    const [, ...healthy] = await space.podIds();
+    space.broken.add('quorate-0');
+    await space.settle(2);
+    await assert.rejects(space.upgrade(RESTARTING), /which the majority needs \(not ready: quorate-0\)/);
+    await space.upgrade('liveSettings.QUORATE_LOG_LEVEL=debug');
+    await space.follow('Upgrade while a pod is down', 1);
+    space.broken.clear();
+    await space.settle(3);
+    assert.deepEqual((await space.podIds()).slice(1), healthy);
+    await space.follow('Upgrade while a pod is down', 2);
+    await space.settle();
+    assert.equal(await space.field('pod/quorate-1', '.spec.containers[0].resources.limits.memory'), '8Gi');
+  });
+
+  it('can undo a change that has broken the first restarted pod', async (t) => {
+    const space = await installed(t);
+    await space.upgrade('resources.requests.cpu=1000');
+    await space.settle(2);
+    await space.upgrade('resources.requests.cpu=100m', '--wait');
+    await space.settle();
+  });
+
+  it('of the volumes is refused with steps that restart no pod', async (t) => {
+    const space = await installed(t, 'persistence.size=8192Mi');
+    const ids = await space.podIds();
+    await space.upgrade('');
+    for (const value of ['size=16Gi', 'storageClass=fast']) {
+      await assert.rejects(space.upgrade(`persistence.${value}`), /--cascade=orphan/);
+    }
+    for (const step of [1, 2]) await space.follow('Change the volumes', step);
+    await space.settle();
+    assert.deepEqual(await space.podIds(), ids);
+    assert.equal(await space.field('pvc/data-quorate-2', '.spec.resources.requests.storage'), '16Gi');
+  });
+
+  for (const version of frozenVersions('chart')) {
+    it(`from the chart of ${version} reuses its values, volumes and secrets`, async (t) => {
+      const space = await open(t);
+      unpack('chart', version, path.join(folder, version));
+      await space.install('tls.generate=true,auth.enabled=true,backup.enabled=true', path.join(folder, version));
+      await space.settle();
+      const kept = (): Promise<string> =>
+        space.field('secret/quorate-{auth,ca,tls} pvc/data-quorate-{0,1,2}', '.items[*].data}{.items[*].metadata.uid');
+      const old = await kept();
+      await space.follow('Upgrade', 0);
+      await space.settle();
+      assert.equal(await kept(), old);
+      assert.match(await space.field('pod/quorate-0', '.spec.affinity'), /podAntiAffinity/);
+      assert.equal(await space.field('serviceaccount/quorate', '.metadata.name'), 'quorate');
+    });
+  }
+}
+
+async function drains(t: TestContext): Promise<void> {
+  const space = await installed(t);
+  const evict = (name: string): Promise<string> =>
+    plane.call('POST', `/api/v1/namespaces/${space.name}/pods/${name}/eviction`, {
+      apiVersion: 'policy/v1',
+      kind: 'Eviction',
+      metadata: { name },
+    });
+  const budgetCounts = (healthy: string): Promise<boolean> =>
+    plane.until(async () => (await space.field('pdb/quorate', '.status.currentHealthy')) === healthy, 'the budget');
+  await budgetCounts('3');
+  space.broken.add('quorate-0');
+  await budgetCounts('2');
+  await assert.rejects(evict('quorate-1'), /disruption budget/);
+  space.broken.add('quorate-1').add('quorate-2');
+  await budgetCounts('0');
+  await evict('quorate-1');
+}
+
+async function restores(t: TestContext): Promise<void> {
+  const space = await installed(t, 'persistence.size=2Gi,backup.enabled=true');
+  for (const step of [4, 5, 6]) await space.follow('Restore', step);
+  assert.equal(await space.field('pvc/data-quorate-0', '.spec.resources.requests.storage'), '2Gi');
+}
+
+async function servesAsDependency(t: TestContext): Promise<void> {
+  const space = await open(t);
+  const parent = path.join(folder, 'shop');
+  cpSync(CHART, path.join(parent, 'charts', 'quorate'), { recursive: true });
+  const dependencies = [{ name: 'quorate', version: '*', condition: 'quorate.enabled' }];
+  const chart = { apiVersion: 'v2', name: 'shop', version: '1.0.0', dependencies };
+  writeFileSync(path.join(parent, 'Chart.yaml'), JSON.stringify(chart));
+  await space.install('quorate.enabled=true,global.team=shop', parent);
+  await space.settle();
+  await space.shell(`helm upgrade quorate '${parent}' --set quorate.enabled=false`);
+  assert.equal(await space.shell('kubectl get statefulsets --output name'), '');
+}
+
+async function takesUsualValues(t: TestContext): Promise<void> {
+  const space = await open(t);
+  const digest = `sha256:${'0'.repeat(64)}`;
+  await space.shell('kubectl create serviceaccount mine');
+  const values = [
+    `commonLabels.team=shop,podLabels.team=shop,image.digest=${digest},serviceAccount.create=false,serviceAccount.name=mine`,
+    'extraVolumes[0].name=audit,extraVolumes[0].emptyDir.medium=Memory',
+    'extraVolumeMounts[0].name=audit,extraVolumeMounts[0].mountPath=/audit',
+    'backup.enabled=true,backup.nodeSelector.pool=jobs,backup.tolerations[0].key=spot,backup.podAnnotations.mesh=none',
+  ];
+  await space.install(values.join());
+  await space.settle();
+  await space.shell('helm test quorate');
+  const unlabelled = '--selector app.kubernetes.io/name=quorate,team!=shop --output name';
+  assert.equal(await space.shell(`kubectl get all,configmaps,pdb,roles,networkpolicies ${unlabelled}`), '');
+  const pod = await space.field('pod/quorate-0', '.spec');
+  for (const text of [`"quorate@${digest}"`, '"serviceAccountName":"mine"', '"/audit"'])
+    assert.ok(pod.includes(text), text);
+  assert.match(await space.field('cronjob/quorate-backup', '.spec'), /"mesh":"none".*"pool":"jobs".*"key":"spot"/);
+  await space.shell(`kubectl get statefulset quorate --as system:serviceaccount:${space.name}:mine`);
+}
+
+async function uninstallsQuietly(t: TestContext): Promise<void> {
+  const space = await installed(t);
+  const account = path.join(folder, 'account');
+  mkdirSync(account);
+  writeFileSync(path.join(account, 'ca.crt'), plane.certificate);
+  const { hostname, port } = new URL(plane.url);
+  const env = `KUBERNETES_SERVICE_HOST=${hostname} KUBERNETES_SERVICE_PORT=${port} POD_NAMESPACE=${space.name} POD_NAME=quorate-2`;
+  const hook = `${env} '${process.execPath}' '${CHART}/files/leave.mjs' quorate '${account}' 2>&1`;
+  const newToken = `kubectl create token quorate > '${account}/token'`;
+  // The hook may come after the loss of its role, or after the loss of its account too.
+  assert.equal(await space.shell(`${newToken}; kubectl delete rolebinding quorate >&2; ${hook}`), '');
+  assert.equal(await space.shell(`${newToken}; helm uninstall quorate >&2; ${hook}`), '');
+}
+
+// The tests mostly wait for controllers, so a few run at once.
+describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
+  before(async () => {
+    folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
+    plane = new ControlPlane(folder);
+    await plane.start();
+    await plane.addVolumes(80 + 4 * frozenVersions('chart').length);
+  });
+  after(async () => {
+    await plane.stop();
+    rmSync(folder, { recursive: true, force: true });
+  });
+
+  describe('the scheduler', placement);
+  describe('scaling', scaling);
+  describe('an upgrade', upgrades);
+  it('blocks a drain only to protect a majority', drains);
+  it("is restored into a volume of the release's size", restores);
+  it('serves as a dependency', servesAsDependency);
+  it('takes the values that other charts have', takesUsualValues);
+  it('is uninstalled without a failed hook', uninstallsQuietly);
+});
