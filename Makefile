@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-guest test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-guest test-kubelet test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -49,6 +49,10 @@ test-kubernetes: build ## move Kubernetes' API server from etcd to Quorate and b
 test-guest: package ## run the unit, the images and power cuts in an emulated Debian; needs QEMU and root; PARTS='unit containers power-cuts'
 	@node packages/system-tests/dist/test/guest/bin.js $(PARTS)
 
+test-kubelet: package ## run the Helm chart on an emulated node; needs QEMU and root; PARTS='failures scaling password restore force upgrade'
+	@sh tools/install-test-tools.sh kubelet
+	@node packages/system-tests/dist/test/guest/kubelet/bin.js $(PARTS)
+
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients
 
@@ -75,7 +79,7 @@ package: ## make the archive that `npm install` takes, and print its path
 image: build ## make both container images without a container engine, and print their paths; NODE=path names the Node.js in them
 	@$(or $(NODE),node) tools/dist/image.js
 
-freeze: build ## keep this release's programs, data and public names for the tests of later releases
+freeze: build ## keep this release's programs, data, chart and public names for the tests of later releases
 	@node tools/dist/freeze/main.js
 
 simulate: build ## run clusters under virtual time and faults, from a fresh seed, for a minute; failures print how to replay them

@@ -8,7 +8,8 @@
 #     install-test-tools.sh chromium      Debian's programs, and Chromium with two fonts, unless it is on the PATH
 #     install-test-tools.sh s3            Debian's programs, and SeaweedFS as an S3 server (needs micromamba)
 #     install-test-tools.sh benchmarks    Debian's programs, and an optimized etcd 3.7 in .tools/benchmarks (needs Go)
-#     install-test-tools.sh kubernetes    Debian's programs, kubeadm, kubectl and the API server (needs micromamba), and etcd 3.7 (needs Go)
+#     install-test-tools.sh kubernetes    Debian's programs, kubeadm, kubectl and the control plane (needs micromamba), and etcd 3.7 (needs Go)
+#     install-test-tools.sh kubelet       the same, and helm and CoreDNS, for `make test-kubelet`
 #     install-test-tools.sh redis         Redis (needs micromamba) and its libraries for Node.js, which `make bench-jobs` measures
 #
 # A program that cannot be installed is reported, but is no error here: each test decides whether it skips or fails.
@@ -21,9 +22,9 @@ DOWNLOAD_TIMEOUT_SECONDS=30
 BUILD_TIMEOUT_SECONDS=600
 
 case "${1:-}" in
-'' | benchmarks | chromium | debian | kubernetes | redis | s3) ;;
+'' | benchmarks | chromium | debian | kubelet | kubernetes | redis | s3) ;;
 *)
-  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'debian', 'kubernetes', 'redis', 's3' or nothing" >&2
+  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'debian', 'kubelet', 'kubernetes', 'redis', 's3' or nothing" >&2
   exit 2
   ;;
 esac
@@ -149,6 +150,10 @@ kubernetes() {
     ln -sf ../kubernetes/bin/kube-apiserver "$tools/bin/"
 }
 
+coredns() {
+  conda_environment coredns coredns
+}
+
 redis_server() {
   conda_environment redis redis-server=7
 }
@@ -211,7 +216,7 @@ chromium | '') has chromium || [ -x "$tools/bin/chromium" ] || attempt Chromium 
 esac
 
 case "${1:-}" in
-kubernetes | '')
+kubelet | kubernetes | '')
   [ -x "$tools/bin/kube-apiserver" ] || attempt Kubernetes micromamba kubernetes
   has_new_etcd etcd-3.7 || attempt "etcd $ETCD_VERSION" go etcd_for_tests
   ;;
@@ -219,6 +224,9 @@ esac
 
 if [ "${1:-}" = benchmarks ]; then
   has_new_etcd benchmarks || attempt "etcd $ETCD_VERSION" go etcd_for_benchmarks
+elif [ "${1:-}" = kubelet ]; then
+  [ -x "$tools/bin/helm" ] || attempt helm micromamba linters
+  [ -x "$tools/coredns/bin/coredns" ] || attempt CoreDNS micromamba coredns
 elif [ "${1:-}" = redis ]; then
   [ -x "$tools/redis/bin/redis-server" ] || attempt Redis micromamba redis_server
   [ -d "$tools/redis-libraries/node_modules/bullmq" ] || attempt "libraries for Redis" npm redis_libraries

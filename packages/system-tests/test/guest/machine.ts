@@ -1,4 +1,4 @@
-/** A virtual machine without a network device. QEMU emulates its CPU, so the host needs no KVM. */
+/** A virtual machine. QEMU emulates its CPU, so the host needs no KVM. */
 import { type ChildProcess, execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { appendFileSync, writeFileSync } from 'node:fs';
@@ -6,7 +6,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 
 /** Longest time for a boot or a step, by the host's clock. */
-const STEP_MS_MAX = 30 * 60_000;
+export const STEP_MS_MAX: number = 30 * 60_000;
 /** The disks beside the system's. The guest sees them as /dev/vdb and /dev/vdc. */
 const EMPTY_DISKS = ['vdb', 'vdc'];
 /** `norandmaps` lets QEMU reuse the code that it has translated for another process. */
@@ -16,12 +16,17 @@ const WITHOUT_SYSTEMD = 'init=/bin/sh -- -c "mount /host && bash /host/agent.sh"
 export class Machine {
   readonly #image: string;
   readonly #folder: string;
+  readonly #nic: string;
   #qemu: ChildProcess | undefined;
   #closed: Promise<unknown> | undefined;
   #lines: AsyncIterator<string> | undefined;
 
-  /** `image` is the output of build-image.sh. `folder` takes the disks, and the guest sees its subdirectory `host` as /host. */
-  constructor(image: string, folder: string) {
+  /**
+   * `image` is the output of build-image.sh. `folder` takes the disks, and the guest sees its subdirectory `host` as /host. The guest has
+   * no network unless `tap` names a device of the host.
+   */
+  constructor(image: string, folder: string, tap?: string) {
+    this.#nic = tap === undefined ? 'none' : `tap,model=virtio-net-pci,ifname=${tap},script=no,downscript=no`;
     this.#image = image;
     this.#folder = folder;
     process.once('exit', () => this.#qemu?.kill('SIGKILL'));
@@ -40,8 +45,8 @@ export class Machine {
   async start(hasSystemd: boolean): Promise<void> {
     if (this.#qemu !== undefined) return;
     const words = [
-      ['-nodefaults', '-no-reboot', '-display', 'none', '-nic', 'none'],
-      ['-accel', 'tcg', '-cpu', 'Westmere', '-m', '3G', '-device', 'virtio-rng'],
+      ['-nodefaults', '-no-reboot', '-display', 'none', '-nic', this.#nic],
+      ['-accel', 'tcg,tb-size=2048', '-cpu', 'Westmere', '-m', '4G', '-device', 'virtio-rng'],
       // The guest's clock counts instructions, so that the shipped timeouts hold however slow the emulation is.
       ['-icount', 'shift=0'],
       ['-kernel', path.join(this.#image, 'vmlinuz'), '-initrd', path.join(this.#image, 'initrd.img')],

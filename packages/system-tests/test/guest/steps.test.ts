@@ -5,7 +5,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { ROOT } from '../deploy/tools.js';
 import { Page } from '../processes/example-cluster.js';
-import { PARTS, stepsOf } from './steps.js';
+import { GUEST, KUBELET, stepsOf } from './steps.js';
 
 function find(file: string, pattern: RegExp): string {
   return pattern.exec(readFileSync(path.join(ROOT, file), 'utf8'))?.[1] ?? assert.fail(`${file} lacks ${pattern}`);
@@ -17,11 +17,19 @@ function setting(file: string, name: string): string {
 
 test('the guest finds its commands in the manual, and runs all that call systemd or build an image', () => {
   const page = new Page('deploying');
-  for (const part of PARTS) assert.match(stepsOf(part, page)[0]?.title ?? '', /^A new machine/);
+  for (const part of GUEST.parts) assert.match(stepsOf(GUEST, part, page)[0]?.title ?? '', /^A new machine/);
   assert.deepEqual(
     page.untried.filter((commands) => /systemctl|systemd|docker (?:build|run)/.test(commands)),
     [],
   );
+});
+
+test('the steps under a kubelet find their commands in the manual', () => {
+  for (const part of KUBELET.parts) {
+    const steps = stepsOf(KUBELET, part);
+    assert.ok(steps.length > 0, part);
+    for (const { script } of steps) assert.doesNotMatch(script, /^ *manual /m);
+  }
 });
 
 test("the unit may write the manual's audit log", () => {

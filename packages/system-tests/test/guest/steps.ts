@@ -1,8 +1,8 @@
 /**
- * Reads the scripts of `make test-guest`. In a script,
+ * Reads the scripts of `make test-guest` and `make test-kubelet`. In a script,
  * - a line `## TITLE` begins a step, which gets a new machine if its title begins with "A new machine";
- * - the text before the first step, and common.sh, run before each step;
- * - a line `manual 'HEADING' STEP` stands for those commands of docs/operating/deploying.md.
+ * - the text before the first step, and the suite's common scripts, run before each step;
+ * - a line `manual 'HEADING' STEP` stands for those commands of the suite's page.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -10,16 +10,37 @@ import { ROOT } from '../deploy/tools.js';
 import { Page } from '../processes/example-cluster.js';
 
 export const SCRIPTS = path.join(ROOT, 'packages', 'system-tests', 'test', 'guest');
-export const PARTS: readonly string[] = ['unit', 'containers', 'power-cuts'];
+
+export interface Suite {
+  /** The name of a page in docs/operating. */
+  readonly page: string;
+  /** The scripts' directory in SCRIPTS. */
+  readonly folder: string;
+  readonly common: readonly string[];
+  readonly parts: readonly string[];
+}
+
+export const GUEST: Suite = {
+  page: 'deploying',
+  folder: '.',
+  common: ['common'],
+  parts: ['unit', 'containers', 'power-cuts'],
+};
+export const KUBELET: Suite = {
+  page: 'kubernetes',
+  folder: 'kubelet',
+  common: ['../common', 'release'],
+  parts: ['failures', 'scaling', 'password', 'restore', 'force', 'upgrade'],
+};
 
 export interface Step {
   readonly title: string;
   readonly script: string;
 }
 
-export function stepsOf(part: string, page: Page = new Page('deploying')): readonly Step[] {
-  const [preamble, ...steps] = ['common', part]
-    .map((name) => readFileSync(path.join(SCRIPTS, `${name}.sh`), 'utf8'))
+export function stepsOf(suite: Suite, part: string, page: Page = new Page(suite.page)): readonly Step[] {
+  const [preamble, ...steps] = [...suite.common, part]
+    .map((name) => readFileSync(path.join(SCRIPTS, suite.folder, `${name}.sh`), 'utf8'))
     .join('')
     .replace(/^ *manual '(.+)' (\d)$/gm, (_, heading: string, step: string) =>
       // `bash -e` overlooks a failure on the left of `&&`, so each line gets a check of its own.

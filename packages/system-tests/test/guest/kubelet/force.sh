@@ -1,0 +1,22 @@
+# shellcheck shell=bash
+## The release runs with TLS and users
+is_installed || install_release
+
+## Two volumes are lost, and the restarted survivor passes its startup probe without a majority
+count > before-loss
+kubectl delete pod writer
+manual 'Force the survivor' 2
+kubectl delete pod quorate-2
+await prints '^true$' field pod/quorate-2 '.status.containerStatuses[0].started'
+prints 503 fails probe quorate-2 /readyz
+
+## The survivor is copied and forced, and the empty pods join it
+manual 'Force the survivor' 1
+prints 'member/.*\.log' tar -tf survivor.tar
+manual 'Force the survivor' 3
+settles_at 3
+manual 'Force the survivor' 4
+settles_at 3
+prints '^\["serve"\]$' field pod/quorate-2 '.spec.containers[0].args'
+start_writer
+(($(head -n 1 counts) > $(< before-loss)))

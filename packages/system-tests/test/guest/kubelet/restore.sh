@@ -1,0 +1,27 @@
+# shellcheck shell=bash
+## The release runs with TLS and users
+is_installed || install_release
+
+## An upgrade that waits turns the backups on, and saves the first one
+manual 'Backups' 1
+kubectl wait --timeout=1h --for condition=Complete jobs --all
+prints '/backup/quorate-.*\.db' kubectl logs --selector app.kubernetes.io/component=backup
+
+## The CronJob's job saves a backup
+count > before-backup
+manual 'Backups' 2
+count > after-backup
+writer_is_exact
+
+## The backup replaces all volumes
+kubectl delete pod writer
+file=$(kubectl logs job/backup-now | grep -oE '/backup/quorate-\S+\.db' | tail -n 1)
+sed -i "s|/backup/.*|$file|; s|image: quorate|image: registry.example/quorate|" deploy/restore.yaml
+manual 'Restore' 1
+manual 'Restore' 4
+manual 'Restore' 5
+manual 'Restore' 6
+settles_at 3
+start_writer
+restored=$(($(head -n 1 counts) - 1))
+(($(< before-backup) <= restored && restored <= $(< after-backup)))
