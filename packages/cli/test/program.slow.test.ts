@@ -81,6 +81,19 @@ testModes('status tells a member that only the command cannot reach from one tha
   );
 });
 
+testModes('status --strict fails for a member that runs, but that the leader has not reached', async (t, mode) => {
+  const [leader, deaf] = [new FakeMember(), new FakeMember()];
+  const [first, second] = [await run(t, mode, leader), await run(t, mode, deaf)];
+  leader.members = [first, second].map(({ address }, index) => info(index + 1, `node${index + 1}`, 'p:1', address));
+  const view = { ...leader.cluster.status(), id: 2, name: 'node2', role: 'pre-candidate', leaderId: 0 } as const;
+  const reports = (deaf.door as ServedDoor).reports ?? assert.fail('the member gives no reports');
+  t.mock.method(reports, 'status', () => view);
+  t.mock.method(deaf.cluster, 'status', () => view);
+  const { out, code } = await mode.quorate(['status', '--strict', '-e', first.address]);
+  assert.match(out, /^the leader node1 has not reached node2: /m);
+  assert.equal(code, 1);
+});
+
 testModes('status says what is wrong with a cluster', async (t, mode) => {
   const member = new FakeMember();
   const { address } = await run(t, mode, member);

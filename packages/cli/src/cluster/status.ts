@@ -171,6 +171,11 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
     if (problem !== undefined) remarks.push(`${name}: ${problem}${seenBy === undefined ? '' : advice}`);
   }
   if (views.every(({ leaderId }) => leaderId === 0)) remarks.push(remarkOf(NO_LEADER));
+  const leader = views.find(({ role }) => role === 'leader');
+  for (const { name, leaderId, role, term } of views) {
+    if (leader === undefined || leaderId !== 0 || role === 'removed' || term > leader.term) continue;
+    remarks.push(`the leader ${leader.name} has not reached ${name}: check that it can connect to that peer address`);
+  }
   return remarks;
 }
 

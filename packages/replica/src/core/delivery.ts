@@ -1,5 +1,5 @@
 /** Passes each message from a peer to the component that handles it. */
-import type { MemberId } from '@quorate/raft';
+import type { MemberId, Message } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
 import type { PeerMessage } from '../wire/index.js';
 import type { MemberChecks } from './checks/checks.js';
@@ -8,6 +8,7 @@ import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
 import type { StoreDuties } from './maintenance/store-duties.js';
 import type { Departure } from './members/departure.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
+import type { Peers } from './members/peers.js';
 import type { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { RequestRouter } from './requests/request-router.js';
@@ -16,6 +17,7 @@ import type { Leaderless } from './timing/leaderless.js';
 
 export interface Recipients {
   readonly raft: Raft;
+  readonly peers: Peers;
   readonly outbox: Outbox;
   readonly router: RequestRouter;
   readonly snapshots: Snapshots;
@@ -28,11 +30,16 @@ export interface Recipients {
   readonly leaderless: Leaderless;
 }
 
+function isAcknowledgement(raft: Raft, { type, term }: Message): boolean {
+  return (type === 'append-response' || type === 'heartbeat-response') && term === raft.term;
+}
+
 /** Throws a WireError if the message is invalid. */
 export function deliver(to: Recipients, from: MemberId, message: PeerMessage): void {
   switch (message.kind) {
     case 'raft':
       refuseNonsense(message.message);
+      if (isAcknowledgement(to.raft, message.message)) to.peers.acknowledgedBy(from);
       if (to.storeDuties.overdue.holds(message.message) || to.snapshots.excludes(message.message)) break;
       if (to.quarantine.ignores(message.message)) break;
       to.directories.received(message.message);

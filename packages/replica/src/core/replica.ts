@@ -191,6 +191,7 @@ export class Replica implements NetworkInput {
   #makeRecipients(): Recipients {
     return {
       raft: this.#raft,
+      peers: this.#peers,
       outbox: this.#outbox,
       router: this.#router,
       snapshots: this.#snapshots,
@@ -238,6 +239,10 @@ export class Replica implements NetworkInput {
   /** The members that this one connects to, and their addresses. */
   get peers(): readonly PeerAddress[] {
     return this.#peers.connected;
+  }
+
+  get acknowledgements(): Readonly<Record<MemberId, number>> {
+    return this.#peers.acknowledgements;
   }
 
   get raft(): Raft {

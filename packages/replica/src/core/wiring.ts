@@ -88,7 +88,7 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
   const departure = new Departure({
     ...options,
     raft,
-    isUnreachable: (member) => peers.isUnreachable(member),
+    isUnreachable: (member) => peers.isCutOff(member),
     successors: () => priorities.successors(),
   });
   return { priorities, departure };

@@ -52,6 +52,7 @@ export function memberMetrics({ replica, disk, times, roundTrips, files, network
     slowTurns: turns.slowTotal,
     peerBytesSent: Object.fromEntries(peers.map((peer) => [peer.id, peer.sentBytes])),
     peerBytesReceived: Object.fromEntries(peers.map((peer) => [peer.id, peer.receivedBytes])),
+    peerAcknowledgements: replica.acknowledgements,
     work: workMetrics(replica, times),
     files,
     peers: peers.map((peer) => peerMetrics(peer, roundTrips, snapshots.exchangedWith(peer.id))),

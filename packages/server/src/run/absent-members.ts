@@ -20,8 +20,8 @@ export interface AbsenceOptions {
 }
 
 interface Heard {
-  /** Total bytes received from the peer since startup. */
-  readonly bytes: number | undefined;
+  /** Number of the peer's acknowledgements since startup. A member that the leader cannot reach still sends other messages. */
+  readonly count: number | undefined;
   readonly atMs: number;
 }
 
@@ -51,11 +51,11 @@ export class AbsentMembers {
     this.#lookedAtMs = nowMs;
     if (status.role !== 'leader' || stoodStill) this.#heard.clear();
     if (status.role !== 'leader') return;
-    const { peerBytesReceived } = this.#member.metrics();
+    const { peerAcknowledgements } = this.#member.metrics();
     for (const { id } of status.members) {
-      const bytes = peerBytesReceived[id];
+      const count = peerAcknowledgements?.[id];
       const known = this.#heard.get(id);
-      if (known === undefined || known.bytes !== bytes) this.#heard.set(id, { bytes, atMs: nowMs });
+      if (known === undefined || known.count !== count) this.#heard.set(id, { count, atMs: nowMs });
     }
     if (status.members.length > this.#options.keep && !this.#isRemoving) this.#removeOne(status, nowMs);
   }

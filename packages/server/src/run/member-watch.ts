@@ -30,6 +30,8 @@ const MORE_HEAP =
  * JavaScript heap and not the quota.
  */
 const HEAP_SIGN = 0.8;
+const UNREACHED =
+  'check that this address is right, that the other members resolve its name to this machine, and that nothing between the members blocks connections';
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
@@ -47,13 +49,16 @@ export interface MemberWatchOptions {
 interface Sight {
   readonly atMs: number;
   readonly received: Readonly<Record<number, number>>;
+  readonly acknowledgements: Readonly<Record<number, number>>;
+  /** Ids of the members that accept this member's connections. */
+  readonly reached: readonly number[];
   readonly syncs: HistogramSnapshot;
   readonly term: number;
 }
 
 /** Tracks how long a follower has been silent. */
 interface Silence {
-  readonly bytes: number | undefined;
+  readonly count: number | undefined;
   readonly sinceMs: number;
   readonly isLogged: boolean;
 }
@@ -83,8 +88,10 @@ export class MemberWatch {
   /** Runs one round of checks. Must be called every LOOK_EVERY_MS. */
   look(): void {
     const status = this.#member.cluster.status();
-    const { peerBytesReceived: received, walSyncSeconds: syncs } = this.#member.metrics();
-    const sight: Sight = { atMs: this.#nowMs(), received, syncs, term: status.term };
+    const { peerBytesReceived: received, walSyncSeconds: syncs, ...metrics } = this.#member.metrics();
+    const { peerAcknowledgements: acknowledgements = {}, peers = [] } = metrics;
+    const reached = peers.filter(({ isConnected }) => isConnected).map(({ id }) => id);
+    const sight: Sight = { atMs: this.#nowMs(), received, acknowledgements, reached, syncs, term: status.term };
     this.#lookAtStore(status);
     this.#lookAtLeader(status, sight);
     if (status.role === 'leader') this.#lookAtFollowers(status, sight);
@@ -109,14 +116,14 @@ export class MemberWatch {
   }
 
   /** Warns about silent followers. A healthy follower responds several times per election timeout. */
-  #lookAtFollowers({ id: own, members }: MemberStatus, { atMs, received }: Sight): void {
+  #lookAtFollowers({ id: own, members }: MemberStatus, { atMs, acknowledgements }: Sight): void {
     const silentMs = Math.max(SILENT_MS, 2 * this.#options.electionMs);
     for (const { id, name, peerAddress } of members) {
-      const bytes = received[id];
+      const count = acknowledgements[id];
       const known = this.#followers.get(id);
       const about = { name, id: memberIdText(id), peerAddress };
-      if (known === undefined || known.bytes !== bytes) {
-        this.#followers.set(id, { bytes, sinceMs: atMs, isLogged: false });
+      if (known === undefined || known.count !== count) {
+        this.#followers.set(id, { count, sinceMs: atMs, isLogged: false });
         if (known?.isLogged === true) this.#log.info(about, 'a member answers again');
       } else if (id !== own && !known.isLogged && atMs - known.sinceMs >= silentMs) {
         this.#followers.set(id, { ...known, isLogged: true });
@@ -146,9 +153,20 @@ export class MemberWatch {
     const answers = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#ask(clientAddress)));
     // Skip the warning if a leader was elected while the status requests were in flight.
     if (this.#leaderlessSince !== since) return;
-    const led = answers.find((answer) => answer !== undefined && answer.leaderId !== 0);
+    // A stale name may lead to a member of another cluster.
+    const led = answers.find((answer) => answer?.clusterId === status.clusterId && answer.leaderId !== 0);
     if (led !== undefined) {
       this.#logLeftOut(status, led);
+      return;
+    }
+    // Members send to each other at least once in two election timeouts, which can be longer than the time since the last check.
+    const earlier = 2 * this.#options.electionMs > LOOK_EVERY_MS ? since.received : previous;
+    const running = status.members.filter(({ id, voter }) => voter && (id === status.id || sight.reached.includes(id)));
+    const unheard = running.filter(({ id }) => id !== status.id && sight.received[id] === earlier?.[id]).map(named);
+    if (unheard.length > 0 && isMajority(running.length, status.members)) {
+      const { peerAddress } = this.#options;
+      const advice = `these members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHED}`;
+      this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }
     // Count a member as reachable only if bytes have arrived from it since the last check. This test works without a leader, because every
@@ -175,8 +193,10 @@ export class MemberWatch {
     if (known === undefined) {
       this.#log.error({ leader }, 'this member was removed from its cluster: it can come back with an empty directory');
     } else if (known === peerAddress) {
-      const advice = 'check that this address is right, and that nothing between the members blocks connections';
-      this.#log.warn({ leader, peerAddress, advice }, 'the other members have a leader and do not reach this member');
+      this.#log.warn(
+        { leader, peerAddress, advice: UNREACHED },
+        'the other members have a leader and do not reach this member',
+      );
     } else {
       const command = `etcdctl member update ${memberIdText(own)} --peer-urls=http://${peerAddress}`;
       const advice = `if this member has moved, run this with the endpoint of another member: ${command}. ${COPY}`;

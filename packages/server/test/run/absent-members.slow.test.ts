@@ -17,13 +17,18 @@ class Scene {
       info(index + 1, `node${index + 1}`, `${index}:1`, ''),
     );
     const metrics = this.member.metrics();
-    this.member.metrics = (): MemberMetrics => ({ ...metrics, peerBytesReceived: { ...this.#received } });
+    this.member.metrics = (): MemberMetrics => ({
+      ...metrics,
+      // A member that the leader cannot reach goes on asking for votes.
+      peerBytesReceived: Object.fromEntries(this.member.members.map(({ id }) => [id, this.#nowMs])),
+      peerAcknowledgements: { ...this.#received },
+    });
     const log = createLog({ level: 'silent', format: 'json', write: () => {} });
     this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep: 3, nowMs: () => this.#nowMs });
   }
 
   /**
-   * Advances the clock one second at a time, and runs the absence check after each second. Only the listed members send data during that
+   * Advances the clock one second at a time, and runs the absence check after each second. Only the listed members acknowledge during that
    * time. Returns the ids of the members that are still in the cluster.
    */
   async pass(seconds: number, ...heard: readonly number[]): Promise<readonly number[]> {

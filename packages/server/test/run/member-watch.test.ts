@@ -15,6 +15,9 @@ class Scene {
   readonly others = new Map<string, Partial<MemberStatus>>();
   nowMs = 0;
   received: Record<number, number> = { 2: 1, 3: 1 };
+  /** Counts that stand still, of members that send but do not hear the leader. */
+  unacknowledged: Record<number, number> = {};
+  reached: readonly number[] = [];
   syncs = { bounds: [1], cumulative: [0, 0], sum: 0 };
   readonly #watch: MemberWatch;
 
@@ -28,6 +31,8 @@ class Scene {
     this.member.metrics = (): MemberMetrics => ({
       ...metrics,
       peerBytesReceived: { ...this.received },
+      peerAcknowledgements: { ...this.received, ...this.unacknowledged },
+      peers: this.reached.map((id) => ({ id, isConnected: true }) as NonNullable<MemberMetrics['peers']>[number]),
       walSyncSeconds: this.syncs,
     });
     const write = (line: string): void => void this.lines.push(JSON.parse(line) as Line);
@@ -133,8 +138,25 @@ test('a member that has no leader although the others have one gets the reason',
   for (const [address, expected] of cases) {
     const scene = new Scene();
     const members = address === '' ? [] : [info(1, 'node1', address, '')];
-    scene.others.set('b:2', { leaderId: 2, members });
+    scene.others.set('b:2', { clusterId: scene.member.cluster.status().clusterId, leaderId: 2, members });
     assert.match(await adviceWithout(scene), expected);
+  }
+});
+
+test('the leader reports a follower that sends, but acknowledges nothing', () => {
+  const scene = new Scene();
+  scene.unacknowledged = { 3: 0 };
+  scene.pass(30, 2, 3);
+  assert.deepEqual(scene.said(), ['warn: a member does not answer']);
+});
+
+test('a member that reaches the others one way only blames neither disks nor a lost majority', async () => {
+  for (const hears of [[], [2]]) {
+    const scene = new Scene();
+    scene.reached = [2, 3];
+    // One status request fails, and the other one follows a stale name to another cluster.
+    scene.others.set('b:2', { clusterId: 987, leaderId: 9, members: [] });
+    assert.match(await adviceWithout(scene, ...hears), /^no leader has reached this member: .*resolve its name/);
   }
 });
 

@@ -194,7 +194,7 @@ export class Coordinator {
     const witnesses = directory.list().map(({ id, name }) => {
       const response = round.responses.get(id);
       const hash = response?.status === 'done' ? response.hash : undefined;
-      const isUp = id === self || peers.isHeardAfter(id, Math.max(0, this.#nowTick - electionTicks));
+      const isUp = id === self || peers.hasAcknowledgedAfter(id, Math.max(0, this.#nowTick - electionTicks));
       // A member of release 0.6.0 reports no origin, and may have got a snapshot at any time.
       const origin = response?.origin ?? unknownOrigin(round.index);
       return { id, name, hash, origin, isUp, isVoter: isVoter(config, id) };

@@ -315,17 +315,17 @@ export class LeaderDuties {
           ? 'no other voter is up'
           : `member ${memberIdText(target)} is not another voter that is up`;
       const refusal = failure('configuration-refused', 'rejected', `leadership cannot move: ${who}`);
-      this.#refuse(request, { failure: refusal, transient: 'new-leader' });
+      const isAlone = this.#owner.state().config.voters.length === 1;
+      this.#refuse(request, { failure: refusal, transient: isAlone ? 'new-leader' : 'silence' });
     }
   }
 
   /** NO_MEMBER stands for the best successor. Returns false if the transfer cannot begin. */
   #beginTransfer(target: MemberId): boolean {
     const { raft, priorities, peers } = this.#owner;
-    const chosen = target === NO_MEMBER ? priorities.successors().find((id) => !peers.isUnreachable(id)) : target;
-    // Raft's own choice knows nothing of verdicts.
-    if (chosen === undefined && this.#owner.state().directory.check?.differing.length) return false;
-    return raft.transferLeadership(chosen ?? NO_MEMBER);
+    // Writes wait during a transfer, so none begins to a voter that does not acknowledge this leader.
+    const chosen = priorities.successors().find((id) => (target === NO_MEMBER || id === target) && !peers.isCutOff(id));
+    return chosen !== undefined && raft.transferLeadership(chosen);
   }
 
   #update(request: AdminRequest, id: MemberId, peerUrls: readonly string[]): void {
@@ -387,7 +387,9 @@ export class LeaderDuties {
 
   #view(request: AdminRequest): ClusterView {
     const { raft, state, peers } = this.#owner;
-    const { memberId: self, tickMs } = this.#options;
+    const { memberId: self, tickMs, electionTicks } = this.#options;
+    // The followers of a new leader have had no time to acknowledge it.
+    const isNew = this.#nowTick - this.#leaderSinceTick < electionTicks;
     const askedTick = this.#askedTick(request);
     const active = new Set(
       raft
@@ -400,16 +402,16 @@ export class LeaderDuties {
       directory: state().directory,
       config: state().config,
       isActive: (id) => id === self || active.has(id),
-      isUnreachable: (id) => peers.isUnreachable(id),
-      isUp: (id) => id === self || peers.isHeardAfter(id, askedTick),
-      isStable: (id) => id === self || peers.connectedTicks(id) * tickMs >= STABLE_MS,
+      isUnreachable: (id) => peers.isCutOff(id),
+      isUp: (id) => id === self || peers.hasAcknowledgedAfter(id, askedTick),
+      isStable: (id) => id === self || ((isNew || active.has(id)) && peers.connectedTicks(id) * tickMs >= STABLE_MS),
     };
   }
 
   #progress(id: MemberId): { match: number; lastIndex: number; active: boolean } | undefined {
     const { lastIndex, progress } = this.#owner.raft.status();
     const found = progress.find((p) => p.member === id);
-    return found && { match: found.match, lastIndex, active: found.isActive };
+    return found && { match: found.match, lastIndex, active: found.isActive && !this.#owner.peers.isCutOff(id) };
   }
 
   /** Picks a random member id, so that ids are not reused even after a restore from a backup. */

@@ -43,13 +43,13 @@ export interface ClusterView {
   readonly self: MemberId;
   readonly directory: Directory;
   readonly config: ConfigState;
-  /** Heard from within an election timeout, or itself. */
+  /** It has acknowledged the leader within an election timeout, or itself. */
   isActive(id: MemberId): boolean;
-  /** Its connection broke, and nothing was heard from it since: whatever ran there is gone or cut off. */
+  /** Its connection broke, and it has acknowledged nothing since: whatever ran there is gone or cut off. */
   isUnreachable(id: MemberId): boolean;
-  /** Heard from since the request came, over a connection that holds; or itself. */
+  /** It has acknowledged the leader since the request came, over a connection that holds; or itself. */
   isUp(id: MemberId): boolean;
-  /** Connected for STABLE_MS, or itself. */
+  /** Active, and connected for STABLE_MS, or itself. */
   isStable(id: MemberId): boolean;
 }
 
@@ -68,7 +68,7 @@ export type AddPlan =
 
 /**
  * `transient`: for the silence of members that may answer yet. With `new-leader` those of whom a new leader has not heard, with `silence`
- * those who have said nothing since the request came.
+ * those who have acknowledged nothing since the request came.
  */
 interface Refused {
   readonly kind: 'refused';
@@ -234,7 +234,7 @@ export function planPromote(
   const isToVote = learnerOnly && votersToBe(view).includes(id);
   if (isToVote || !isLearner(view.config, id))
     return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
-  if (progress === undefined || !view.isActive(id) || !isCaughtUp(progress)) {
+  if (progress === undefined || !view.isActive(id) || view.isUnreachable(id) || !isCaughtUp(progress)) {
     return {
       ...refused('member-not-caught-up', `member ${memberIdText(id)} has not caught up with the leader's log`),
       transient: 'new-leader',

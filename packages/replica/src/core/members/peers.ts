@@ -17,6 +17,10 @@ export class Peers {
   /** Each member's address in the directory as of the last update, kept to detect address changes. */
   readonly #listed = new Map<MemberId, string>();
   readonly #unreachable = new Set<MemberId>();
+  /** Peers whose connection broke, and that have not acknowledged this member as their leader since. */
+  readonly #cutOff = new Set<MemberId>();
+  /** For each peer, the number of its acknowledgements and the tick of the latest. */
+  readonly #acknowledgements = new Map<MemberId, { count: number; tick: number }>();
   /** For each connected peer, the ticks at which it connected and at which it last sent a message. */
   readonly #contacts = new Map<MemberId, { readonly sinceTick: number; heardTick: number }>();
   #nowTick = 0;
@@ -95,6 +99,7 @@ export class Peers {
 
   lost(id: MemberId): void {
     this.#unreachable.add(id);
+    this.#cutOff.add(id);
     this.#contacts.delete(id);
   }
 
@@ -102,6 +107,35 @@ export class Peers {
     this.#unreachable.delete(id);
     this.#removalReporters.delete(id);
     this.#contact(id);
+  }
+
+  /**
+   * Records a response to this leader's heartbeat or append. Only such a response shows that a member is up: one that the leader cannot
+   * reach still dials in, and asks for votes.
+   */
+  acknowledgedBy(id: MemberId): void {
+    this.#cutOff.delete(id);
+    const known = this.#acknowledgements.get(id);
+    if (known === undefined) this.#acknowledgements.set(id, { count: 1, tick: this.#nowTick });
+    else {
+      known.count += 1;
+      known.tick = this.#nowTick;
+    }
+  }
+
+  /** The member has acknowledged this leader after `tick`, and its connection has held since. */
+  hasAcknowledgedAfter(id: MemberId, tick: number): boolean {
+    return !this.#cutOff.has(id) && (this.#acknowledgements.get(id)?.tick ?? 0) > tick;
+  }
+
+  /** The leader's form of isUnreachable(): the connection to the member broke, and the member has acknowledged nothing since. */
+  isCutOff(id: MemberId): boolean {
+    return this.#cutOff.has(id);
+  }
+
+  /** The number of acknowledgements from each peer. */
+  get acknowledgements(): Readonly<Record<MemberId, number>> {
+    return Object.fromEntries(this.#connected.map(({ id }) => [id, this.#acknowledgements.get(id)?.count ?? 0]));
   }
 
   #contact(id: MemberId): void {

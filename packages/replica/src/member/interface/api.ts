@@ -492,6 +492,8 @@ export interface MemberMetrics {
   readonly slowTurns: number;
   readonly peerBytesSent: Readonly<Record<number, number>>;
   readonly peerBytesReceived: Readonly<Record<number, number>>;
+  /** Number of heartbeats and appends of this member that each peer has responded to. Undefined for a member that runs without Raft. */
+  readonly peerAcknowledgements?: Readonly<Record<number, number>> | undefined;
   /** Counts and durations of the member's work. Undefined for a member that runs without Raft. */
   readonly work?: WorkMetrics | undefined;
   /** The member's repairs and the checks of its files. Undefined for a member that runs without Raft. */

@@ -105,6 +105,47 @@ describe('a request about the membership', () => {
   });
 });
 
+describe('a voter that reaches the leader, but that the leader cannot reach', () => {
+  function oneWay(cutMs: number): { cluster: VirtualCluster; deaf: VirtualMember; sound: VirtualMember } {
+    const cluster = new VirtualCluster(3);
+    cluster.catchUp();
+    const [deaf, sound] = cluster.followers as [VirtualMember, VirtualMember];
+    cluster.network.cut(cluster.theLeader.id, deaf.id);
+    cluster.run(cutMs);
+    return { cluster, deaf, sound };
+  }
+
+  function answerTo(cluster: VirtualCluster, operation: AdminOperation): string | undefined {
+    const asked = ask(cluster.theLeader, operation);
+    cluster.until(() => asked.answer !== undefined);
+    return asked.answer;
+  }
+
+  it('[M3] does not count as up when another voter is to be removed, and can itself be removed', () => {
+    for (const cutMs of [200, 500, 900, 1400, 3000]) {
+      const { cluster, deaf, sound } = oneWay(cutMs);
+      assert.equal(answerTo(cluster, { kind: 'remove', id: sound.id }), 'configuration-refused/rejected');
+      assert.equal(answerTo(cluster, { kind: 'remove', id: deaf.id }), 'done');
+    }
+  });
+
+  it('is not offered the leadership until the link works', () => {
+    const { cluster, deaf } = oneWay(200);
+    assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'configuration-refused/rejected');
+    cluster.network.heal();
+    assert.equal(answerTo(cluster, { kind: 'transfer', target: deaf.id }), 'done');
+  });
+
+  it('adds nothing to its count of acknowledgements', () => {
+    const { cluster, deaf, sound } = oneWay(200);
+    const before = cluster.theLeader.replica?.acknowledgements;
+    cluster.run(3000);
+    const after = cluster.theLeader.replica?.acknowledgements;
+    assert.equal(after?.[deaf.id], before?.[deaf.id]);
+    assert.notEqual(after?.[sound.id], before?.[sound.id]);
+  });
+});
+
 describe('the removal of a member', () => {
   it('[M3] is refused while another member is silent, even if it has only just fallen silent', () => {
     for (const silentMs of [0, 50, 150, 400, 900]) {
