@@ -101,4 +101,12 @@ export const membership: readonly Mutant[] = [
     edits: [inReplica('wire/versions', 'return isFirst &&', 'return false &&')],
     test: replicaTest('adapters/tcp/versions.slow'),
   },
+  {
+    bug: 'own',
+    name: 'any-message-means-up',
+    planted: 'membership: a removal counts a voter as up that sends to the leader, but that the leader cannot reach',
+    kind: 'liveness',
+    edits: [inReplica('core/maintenance/leader-duties', 'peers.hasAcknowledgedAfter(', 'peers.isHeardAfter(')],
+    test: replicaTest('core/maintenance/leader-duties.slow'),
+  },
 ];

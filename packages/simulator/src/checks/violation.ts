@@ -11,6 +11,7 @@
  *   one cluster         members created two separate clusters
  *   one identity        a data directory got two ids
  *   stray               a bootstrap member that has lost its data follows another member as leader
+ *   reachable majority  a removal leaves the leader without a majority that it can reach (swarm/faults/one-way-removal.ts)
  *   equal state         after the faults have ended, the members' states differ
  *   liveness            after the faults have ended, a member does not serve requests
  *   lease too late      after the faults have ended, a lease does not expire

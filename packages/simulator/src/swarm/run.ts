@@ -11,7 +11,7 @@ import { PastReads } from '../checks/past.js';
 import { require, Violation } from '../checks/violation.js';
 import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom } from '../world/random.js';
-import { drawScenario, type Scenario, withSessionsByChance } from '../world/scenario.js';
+import { drawScenario, oneWayRemovalByChance, type Scenario, withSessionsByChance } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
 import { SimulatedClient } from './clients/client.js';
@@ -96,7 +96,8 @@ export function scenarioOf(seed: number): Scenario {
 
 /** Like scenarioOf(), without sessions, for the simulations that have clients of their own. */
 export function plainScenarioOf(seed: number): Scenario {
-  return drawScenario(new SeededRandom(seed).stream('scenario'));
+  const random = new SeededRandom(seed);
+  return oneWayRemovalByChance(random.stream('one-way removal')) ?? drawScenario(random.stream('scenario'));
 }
 
 /**

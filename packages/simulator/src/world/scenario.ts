@@ -109,7 +109,8 @@ export type PlanName =
   | 'rolling-upgrade'
   | 'torn-write'
   | 'second-machine'
-  | 'false-signs';
+  | 'false-signs'
+  | 'one-way-removal';
 
 export const PLAN_NAMES: readonly PlanName[] = [
   'lonely-leader',
@@ -138,6 +139,7 @@ export const PLAN_NAMES: readonly PlanName[] = [
   'torn-write',
   'second-machine',
   'false-signs',
+  'one-way-removal',
 ];
 /** Fault plans that simulate operator actions, mostly from swarm/faults/operators.ts. */
 const OPERATORS_PLANS = ['forced-member', 'lost-volume', 'moving-day', 'two-joins', 'rolling-upgrade'] as const;
@@ -150,6 +152,7 @@ const PLANS_BY_CHANCE = PLAN_NAMES.filter(
       'torn-write',
       'second-machine',
       'false-signs',
+      'one-way-removal',
       ...OPERATORS_PLANS,
     ].includes(name),
 );
@@ -296,6 +299,8 @@ const SHARED_CHANCE = 0.04;
 const RESTORED_CHANCE = 0.04;
 /** Share of runs that are turned into the fault plan `false-signs`. */
 const FALSE_SIGNS_CHANCE = 0.06;
+/** Share of runs that are turned into the fault plan `one-way-removal`. */
+const ONE_WAY_CHANCE = 0.03;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
 /** Shares of the runs with sessions and no plan: those that upgrade to the first version with tickets, and those with a flood, which is slow. */
@@ -359,6 +364,14 @@ function withFalseSigns(random: Stream): Scenario {
     reads,
     isLeaseAlone: reads === 'safe' && random.chance(0.5),
   };
+}
+
+/** Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a link. */
+export function oneWayRemovalByChance(random: Stream): Scenario | undefined {
+  if (!random.chance(ONE_WAY_CHANCE)) return undefined;
+  const planned = withPlan(random, drawChanceScenario(random), 'one-way-removal');
+  const network = drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs);
+  return { ...planned, ...network, members: random.pick([3, 5]), faults: {}, clockSkew: 0 };
 }
 
 function drawScenarioWithoutSigns(random: Stream): Scenario {

@@ -21,7 +21,7 @@ export function* falseSigns(stage: Stage): FaultPlan {
 }
 
 /** Whether nothing else can end a term. That may not hold for a scenario that was changed with `--set`. */
-function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, tickMs }: Scenario): boolean {
+export function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, tickMs }: Scenario): boolean {
   const isLinkGood = dropChance === 0 && latencyMaxMs <= (heartbeatTicks * tickMs) / 4;
   return isLinkGood && clockSkew === 0 && Object.keys(faults).length === 0;
 }

@@ -12,6 +12,7 @@ import { falseSigns } from './false-signs.js';
 import { figureEight } from './figure-eight.js';
 import { laggard } from './laggard.js';
 import { MEMBERS_MAX } from './membership.js';
+import { oneWayRemoval } from './one-way-removal.js';
 import { forcedMember, lostVolume, movingDay, twoJoins } from './operators.js';
 import { rollingUpgrade } from './rolling-upgrade.js';
 import { secondMachine } from './second-machine.js';
@@ -45,6 +46,7 @@ export const PLANS: Readonly<Record<PlanName, (stage: Stage) => FaultPlan>> = {
   'torn-write': tornWrite,
   'second-machine': secondMachine,
   'false-signs': falseSigns,
+  'one-way-removal': oneWayRemoval,
 };
 
 /**

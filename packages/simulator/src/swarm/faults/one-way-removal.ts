@@ -1,0 +1,33 @@
+/**
+ * Fault plan: an operator removes a voter while some of the leader's links work one way only.
+ *
+ * The rule `reachable majority`: no accepted removal leaves the leader without a majority that it can reach [M3].
+ */
+import { majorityOf } from '@quorate/raft';
+import { require } from '../../checks/violation.js';
+import { linkOf } from './cuts.js';
+import { isQuiet } from './false-signs.js';
+import type { FaultPlan, Stage } from './stage.js';
+
+export function* oneWayRemoval(stage: Stage): FaultPlan {
+  const { world, random, membership } = stage;
+  const scene = yield* stage.scene(2);
+  if (scene === undefined) return;
+  const { leader, others, term } = scene;
+  const removed = random.pick(others);
+  if (!membership.mayLose(removed)) return;
+  // The leader keeps a bare majority, so that it stays in office and can commit the removal.
+  const cutOff = others.slice(0, Math.floor(others.length / 2));
+  stage.cut(cutOff.map((member) => (random.chance(0.8) ? linkOf(leader, member) : linkOf(member, leader))));
+  // Acknowledgements from before the cut arrive, and members that hear no leader begin to ask for votes.
+  yield* stage.sleep(random.between(1, 3) * stage.electionMs);
+  membership.remove(removed);
+  const isRemoved = yield* stage.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);
+  const raft = leader.replica?.raft;
+  if (!isRemoved || raft?.term !== term || !isQuiet(world.scenario)) return;
+  const { voters } = raft.config;
+  const reached = voters.filter((id) => cutOff.every(({ memberId }) => memberId !== id)).length;
+  const detail = (): string =>
+    `${leader.name} has removed ${removed.name}, and reaches ${reached} of ${voters.length} voters`;
+  require(reached >= majorityOf(voters.length), 'reachable majority', detail);
+}
