@@ -11,7 +11,7 @@ import { PastReads } from '../checks/past.js';
 import { require, Violation } from '../checks/violation.js';
 import type { SimulatedMember } from '../world/member.js';
 import { SeededRandom } from '../world/random.js';
-import { drawScenario, oneWayRemovalByChance, type Scenario, withSessionsByChance } from '../world/scenario.js';
+import { drawScenario, type Scenario, withSessionsByChance } from '../world/scenario.js';
 import type { Tamper } from '../world/tamper.js';
 import { World } from '../world/world.js';
 import { SimulatedClient } from './clients/client.js';
@@ -21,6 +21,7 @@ import { Prober } from './clients/prober.js';
 import { SessionWork } from './clients/session-work.js';
 import { StoreWork } from './clients/store-work.js';
 import { Nemesis } from './faults/nemesis.js';
+import { oneWayRemovalByChance } from './faults/one-way-removal.js';
 
 export interface RunOptions {
   readonly seed: number;

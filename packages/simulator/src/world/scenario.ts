@@ -299,8 +299,6 @@ const SHARED_CHANCE = 0.04;
 const RESTORED_CHANCE = 0.04;
 /** Share of runs that are turned into the fault plan `false-signs`. */
 const FALSE_SIGNS_CHANCE = 0.06;
-/** Share of runs that are turned into the fault plan `one-way-removal`. */
-const ONE_WAY_CHANCE = 0.03;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
 /** Shares of the runs with sessions and no plan: those that upgrade to the first version with tickets, and those with a flood, which is slow. */
@@ -364,14 +362,6 @@ function withFalseSigns(random: Stream): Scenario {
     reads,
     isLeaseAlone: reads === 'safe' && random.chance(0.5),
   };
-}
-
-/** Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a link. */
-export function oneWayRemovalByChance(random: Stream): Scenario | undefined {
-  if (!random.chance(ONE_WAY_CHANCE)) return undefined;
-  const planned = withPlan(random, drawChanceScenario(random), 'one-way-removal');
-  const network = drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs);
-  return { ...planned, ...network, members: random.pick([3, 5]), faults: {}, clockSkew: 0 };
 }
 
 function drawScenarioWithoutSigns(random: Stream): Scenario {
@@ -567,7 +557,7 @@ function drawFaults(
   };
 }
 
-function drawNetwork(
+export function drawNetwork(
   random: Stream,
   isCalm: boolean,
   heartbeatMs: number,

@@ -105,22 +105,22 @@ describe('a request about the membership', () => {
   });
 });
 
+function oneWay(cutMs: number): { cluster: VirtualCluster; deaf: VirtualMember; sound: VirtualMember } {
+  const cluster = new VirtualCluster(3);
+  cluster.catchUp();
+  const [deaf, sound] = cluster.followers as [VirtualMember, VirtualMember];
+  cluster.network.cut(cluster.theLeader.id, deaf.id);
+  cluster.run(cutMs);
+  return { cluster, deaf, sound };
+}
+
+function answerTo(cluster: VirtualCluster, operation: AdminOperation): string | undefined {
+  const asked = ask(cluster.theLeader, operation);
+  cluster.until(() => asked.answer !== undefined);
+  return asked.answer;
+}
+
 describe('a voter that reaches the leader, but that the leader cannot reach', () => {
-  function oneWay(cutMs: number): { cluster: VirtualCluster; deaf: VirtualMember; sound: VirtualMember } {
-    const cluster = new VirtualCluster(3);
-    cluster.catchUp();
-    const [deaf, sound] = cluster.followers as [VirtualMember, VirtualMember];
-    cluster.network.cut(cluster.theLeader.id, deaf.id);
-    cluster.run(cutMs);
-    return { cluster, deaf, sound };
-  }
-
-  function answerTo(cluster: VirtualCluster, operation: AdminOperation): string | undefined {
-    const asked = ask(cluster.theLeader, operation);
-    cluster.until(() => asked.answer !== undefined);
-    return asked.answer;
-  }
-
   it('[M3] does not count as up when another voter is to be removed, and can itself be removed', () => {
     for (const cutMs of [200, 500, 900, 1400, 3000]) {
       const { cluster, deaf, sound } = oneWay(cutMs);

@@ -5,9 +5,22 @@
  */
 import { majorityOf } from '@quorate/raft';
 import { require } from '../../checks/violation.js';
+import type { Stream } from '../../world/random.js';
+import { drawChanceScenario, drawNetwork, type Scenario, withPlan } from '../../world/scenario.js';
 import { linkOf } from './cuts.js';
 import { isQuiet } from './false-signs.js';
 import type { FaultPlan, Stage } from './stage.js';
+
+/** Share of runs that are turned into the fault plan `one-way-removal`. */
+const ONE_WAY_CHANCE = 0.03;
+
+/** Sets up the plan `one-way-removal` for a share of the runs. No other fault may delay an acknowledgement or heal a link. */
+export function oneWayRemovalByChance(random: Stream): Scenario | undefined {
+  if (!random.chance(ONE_WAY_CHANCE)) return undefined;
+  const planned = withPlan(random, drawChanceScenario(random), 'one-way-removal');
+  const network = drawNetwork(random, true, planned.heartbeatTicks * planned.tickMs);
+  return { ...planned, ...network, members: random.pick([3, 5]), faults: {}, clockSkew: 0 };
+}
 
 export function* oneWayRemoval(stage: Stage): FaultPlan {
   const { world, random, membership } = stage;
