@@ -12,7 +12,7 @@ import { dispatchOver } from './dispatch.js';
 import { Renewals } from './renewals.js';
 import { WatchStreams } from './watch.js';
 
-const { Put: PUT, Txn: TXN } = SERVICES['etcdserverpb.KV'];
+const { Txn: TXN } = SERVICES['etcdserverpb.KV'];
 /** Neither Quorate nor etcd is meant to store a larger value. */
 const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
@@ -51,14 +51,18 @@ export class GrpcWire implements Wire {
     this.takesAnyValue = config.settings.messageBytesMax > VALUE_BYTES_MAX;
   }
 
+  get isQuorate(): boolean {
+    return this.calls.numbering.isSupported;
+  }
+
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,
     options: CallOptions,
     onSend?: (isInDoubt: boolean) => void,
   ): Promise<Response> {
-    // Only a transaction, or the put that stands for one, can contain messages that the application has built by hand.
-    if (method.path === TXN.path || method.path === PUT.path) checkRequest(request, method.request.name);
+    // Only a transaction can contain messages that the application has built by hand.
+    if (method.path === TXN.path) checkRequest(request, method.request.name);
     return this.calls.call(method, request, options, onSend);
   }
 

@@ -20,6 +20,7 @@ import { invalid, StoreError } from '../common/errors.js';
 import { showCallers, withCaller } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
+import { lacksExtension } from './extension.js';
 import {
   type AllPutOptions,
   DELETE,
@@ -122,6 +123,11 @@ export class Kv {
     try {
       const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
       if (direct !== undefined) return await direct;
+    } catch (error) {
+      // etcd may have taken Quorate's place at the client's endpoints.
+      if (!lacksExtension(error)) throw withCaller(error);
+    }
+    try {
       const { revision, results, first } = await this.#put(ownBytes(key), value, taken, []);
       if (first !== undefined) return { revision, created: first.note === CREATED, previous: undefined };
       const [before, put] = results;

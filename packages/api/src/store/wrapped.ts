@@ -10,7 +10,7 @@ import { type Bytes, textOf } from '../arguments/values.js';
 import { STORE_CLOSED, StoreError } from '../common/errors.js';
 import { CALLS, type CallEvent } from '../common/tracing.js';
 import type { Backend } from './backend.js';
-import { isWatched, observed, observersOf } from './boundary.js';
+import { type AnyResult, isWatched, observed, observersOf } from './boundary.js';
 import { op } from './operations.js';
 
 function eventOf(operation: string, key: Bytes | undefined): CallEvent {
@@ -21,7 +21,7 @@ function rangeEventOf({ key, rangeEnd }: MessageInit<RangeRequest>): CallEvent {
   return eventOf((rangeEnd?.length ?? 0) === 0 ? 'get' : 'range', key);
 }
 
-/** A put or a deletion travels as a transaction, so a transaction with one write is named for that write. */
+/** A guarded put or deletion travels as a transaction, so a transaction with one write is named for that write. */
 function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): CallEvent {
   const [write, another] = [...success, ...failure].filter(({ requestRange }) => requestRange === undefined);
   if (another !== undefined) return { operation: 'txn' };
@@ -31,47 +31,7 @@ function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): Ca
     : eventOf('delete', write.requestDeleteRange.key);
 }
 
-/** The fast path of a put may decline, so its trace begins just after the put does. */
-function tracedPut<Result>(key: Bytes, result: Promise<Result> | undefined): Promise<Result> | undefined {
-  return result !== undefined && CALLS.isOn ? CALLS.run(eventOf('put', key), () => result) : result;
-}
-
 export function wrapped(backend: Backend): Backend {
-  return withBoundary(traced(backend));
-}
-
-function withBoundary(backend: Backend): Backend {
-  const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
-  const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
-  return {
-    ...backend,
-    range: (request, call) =>
-      isWatched()
-        ? observed(backend, { success: [{ requestRange: request }] }, () => backend.range(request, call))
-        : backend.range(request, call),
-    txn: (request, call) =>
-      isWatched() ? observed(backend, request, () => backend.txn(request, call)) : backend.txn(request, call),
-    ...(remove && {
-      delete: (range, call) =>
-        isWatched()
-          ? observed(backend, { success: [{ requestDeleteRange: range }] }, () => remove(range, call))
-          : remove(range, call),
-    }),
-    ...(get && {
-      get: (key, call) => {
-        if (isWatched()) for (const observer of observersOf(backend)) observer.notice({ success: [op.get(key)] });
-        return get(key, call);
-      },
-    }),
-    // A put that the fast path declines comes back as a transaction.
-    ...(put && { put: (key, value, call) => (isWatched() ? undefined : put(key, value, call)) }),
-    ...(putIf && {
-      putIf: (key, modRevision, value, call) => (isWatched() ? undefined : putIf(key, modRevision, value, call)),
-    }),
-  };
-}
-
-function traced(backend: Backend): Backend {
   const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
@@ -84,6 +44,19 @@ function traced(backend: Backend): Backend {
       });
     return event === false ? mapped() : CALLS.run(event, mapped);
   };
+  /** `request` is false outside a watched function. */
+  const show = <Result extends AnyResult>(
+    request: MessageInit<TxnRequest> | false,
+    event: CallEvent | false,
+    call: CallOptions,
+    send: () => Promise<Result>,
+  ): Promise<Result> => (request ? observed(backend, request, () => run(event, call, send)) : run(event, call, send));
+  /** The fast path of a put may decline, so its trace begins just after the put does. */
+  const direct = <Result>(
+    key: Bytes,
+    call: CallOptions,
+    sent: Promise<Result> | undefined,
+  ): Promise<Result> | undefined => sent && run(CALLS.isOn && eventOf('put', key), call, () => sent);
   return {
     clock,
     name,
@@ -100,17 +73,34 @@ function traced(backend: Backend): Backend {
       list: (call) => run({ operation: 'list' }, call, () => leases.list(call)),
       keepAliveOnce: (id, call) => run({ operation: 'keepAliveOnce' }, call, () => leases.keepAliveOnce(id, call)),
     },
-    range: (request, call) => run(CALLS.isOn && rangeEventOf(request), call, () => backend.range(request, call)),
-    txn: (request, call) => run(CALLS.isOn && txnEventOf(request), call, () => backend.txn(request, call)),
+    range: (request, call) =>
+      show(isWatched() && { success: [{ requestRange: request }] }, CALLS.isOn && rangeEventOf(request), call, () =>
+        backend.range(request, call),
+      ),
+    txn: (request, call) =>
+      show(isWatched() && request, CALLS.isOn && txnEventOf(request), call, () => backend.txn(request, call)),
     compact: (revision, call) => run({ operation: 'compact' }, call, () => backend.compact(revision, call)),
     ...(remove && {
-      delete: (range, call) => run(CALLS.isOn && eventOf('delete', range.key), call, () => remove(range, call)),
+      delete: (range, call) =>
+        show(
+          isWatched() && { success: [{ requestDeleteRange: range }] },
+          CALLS.isOn && eventOf('delete', range.key),
+          call,
+          () => remove(range, call),
+        ),
     }),
-    // Only an embedded member has these three, and its close() cancels no call.
+    // Only an embedded member has get(), and its close() cancels no call.
     ...(get && {
-      get: (key, call) => (CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call)),
+      get: (key, call) => {
+        if (isWatched()) for (const observer of observersOf(backend)) observer.notice({ success: [op.get(key)] });
+        return CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call);
+      },
     }),
-    ...(put && { put: (key, value, call) => tracedPut(key, put(key, value, call)) }),
-    ...(putIf && { putIf: (key, modRevision, value, call) => tracedPut(key, putIf(key, modRevision, value, call)) }),
+    // A put that the fast path declines comes back as a transaction.
+    ...(put && { put: (key, value, call) => (isWatched() ? undefined : direct(key, call, put(key, value, call))) }),
+    ...(putIf && {
+      putIf: (key, modRevision, value, call) =>
+        isWatched() ? undefined : direct(key, call, putIf(key, modRevision, value, call)),
+    }),
   };
 }

@@ -2,12 +2,14 @@
 
 import {
   type Backend,
+  type Bytes,
   type CallOptions,
   type Clock,
   type DeleteResult,
   type KeyRange,
   type LeaseBackend,
   type LeaseCalls,
+  type PutResult,
   type RangeResult,
   STORE_CLOSED,
   systemClock,
@@ -15,9 +17,12 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
+import { ownBytes } from '@quorate/api/arguments/checks';
 import { budget } from '@quorate/api/common/bounds';
 import { afterWrite } from '@quorate/api/common/errors';
 import { numbered } from '@quorate/api/common/fallback';
+import type { PlainPutOptions } from '@quorate/api/store/backend';
+import { putOf } from '@quorate/api/store/operations';
 import {
   type MessageInit,
   type Method,
@@ -26,18 +31,21 @@ import {
   SERVICES,
   type TxnRequest,
 } from '@quorate/proto';
-import { countedPutOf, countedPutResultOf } from './counted-put.js';
 import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 const MAINTENANCE = SERVICES['etcdserverpb.Maintenance'];
+/** Largest value of a Put request to etcd, which ignores `omit_prev` and returns the previous value, which is usually as large as the new one. */
+const PUT_BYTES_MAX = 1024;
 
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
   /** @internal */
   readonly dispatch?: Backend['dispatch'];
   /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
   readonly takesAnyValue?: boolean;
+  /** Whether the server is known to have Quorate's extensions. */
+  readonly isQuorate?: boolean;
   /** Makes a unary call. May call `onSend` before each attempt, with whether an earlier one may have been applied. */
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
@@ -89,26 +97,34 @@ export class WireBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
-    const put = this.#wire.takesAnyValue === true ? countedPutOf(request) : undefined;
-    if (put !== undefined) return await this.#countedPut(put, options);
     return txnResultOf(await this.#wire.call(KV.Txn, request, options));
   }
 
-  async #countedPut(put: MessageInit<PutRequest>, options: CallOptions): Promise<TxnResult> {
+  put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {
+    // etcd has no `ttl_ms`. Its release 3.4 checks every key of the lease for a Put request, so filling one lease would take quadratic time.
+    const suitsEtcd = (options.ttlMs ?? options.lease) === undefined && value.length <= PUT_BYTES_MAX;
+    if (this.#wire.takesAnyValue !== true || !(suitsEtcd || this.#wire.isQuorate === true)) return undefined;
+    const { requestPut } = putOf(ownBytes(key), ownBytes(value), options);
+    return this.#put(Object.assign(requestPut, { prevKv: true, omitPrev: true }), options);
+  }
+
+  async #put(put: MessageInit<PutRequest>, options: CallOptions): Promise<PutResult> {
     const left = budget(this.clock, options);
     let isRepeated = false;
     const { header, prevKv } = await this.#wire.call(KV.Put, put, options, (isInDoubt) => {
       isRepeated = isInDoubt;
     });
     const revision = header?.revision ?? 0;
-    if (!isRepeated || prevKv !== undefined) return countedPutResultOf(revision, (prevKv?.version ?? 0) === 0);
+    if (!isRepeated || prevKv !== undefined)
+      return { revision, created: (prevKv?.version ?? 0) === 0, previous: undefined };
     // In a rolling upgrade, one member may omit the pair, and a member of 0.7.0 then responds to the repetition as if the key were new.
     const createdAt = async (at: number): Promise<number> =>
       (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??
       Infinity;
     try {
       const latest = await createdAt(0);
-      return countedPutResultOf(revision, (latest <= revision ? latest : await createdAt(revision)) === revision);
+      const created = (latest <= revision ? latest : await createdAt(revision)) === revision;
+      return { revision, created, previous: undefined };
     } catch (error) {
       throw numbered(afterWrite('the put is applied', error));
     }

@@ -59,7 +59,7 @@ import {
 import { executeWrite, ticketFailure } from '../common/writes.js';
 import { OpenList } from './list.js';
 import { answerPlainGet, plainGet } from './plain-get.js';
-import { omittingPut, PendingPut, plainPutCommand } from './plain-put.js';
+import { omitsPrevious, omittingPut, PendingPut, plainPutCommand } from './plain-put.js';
 import { streamRange } from './range-stream.js';
 import { scannedKeys } from './txn-work.js';
 
@@ -175,7 +175,7 @@ export class KvService {
 
   #put(request: PutRequest, call: CallContext, reply: Reply<PutResponse>): void {
     const operation = putOperation(request);
-    if (!request.omitPrev || !request.prevKv || request.change !== 'SET') {
+    if (!omitsPrevious(request)) {
       this.#execute(operation, 'put', call, reply, putMessage);
       return;
     }
@@ -196,12 +196,10 @@ export class KvService {
   #putDirectly(request: Uint8Array, call: DirectCall): boolean {
     if (request.length > this.#owner.settings.requestBytesMax) return false;
     const { ticket } = call;
-    const omitting = omittingPut(request);
+    const bare = ticket === undefined ? plainPutCommand(request) : undefined;
+    const omitting = bare === undefined ? omittingPut(request) : undefined;
     const operation = omitting && withoutPrevious(this.#owner.door, omitting);
-    const command =
-      operation === undefined
-        ? plainPutCommand(request, ticket)
-        : encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
+    const command = operation ? encodeCommand(nodePlatform, { operation, limits: undefined, ticket }) : bare;
     if (command === undefined || ticketFailure(this.#owner, call.ticket) !== undefined) return false;
     call.subject = command;
     this.#owner.door.put(command, new PendingPut(call, this.#owner, omitting?.key));

@@ -2,29 +2,24 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
-import type { Ticket } from '@quorate/proto/tickets';
 import type { MemberDoor } from '@quorate/replica';
 import { type Failure, nodePlatform, type Result } from '@quorate/replica/internal';
-import { decodeCommand, encodeCommand, type PutOperation, type Response } from '@quorate/store';
+import { encodeCommand, type Response } from '@quorate/store';
 import { call, doorWith, refuses, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
 import { Headers } from '../../../src/etcd/common/header.js';
 import { putOperation, Refused } from '../../../src/etcd/common/translate.js';
-import { plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
+import { omittingPut, plainPutCommand } from '../../../src/etcd/kv/plain-put.js';
 
 const { Put, Range } = SERVICES['etcdserverpb.KV'];
 const RUNS = 3_000;
 
 const success = (value: Response): Result<Response> => ({ ok: true, value });
 
-const TICKET: Ticket = { session: 2 ** 50, sinceMs: 1_800_000_000_000, number: 300, lowest: 2, nonce: 7 };
-
-/** Returns the command that the ordinary path builds, or undefined if it builds none. A new lease is random, so it gets the id `lease`. */
-function ordinaryCommand(request: Uint8Array, ticket?: Ticket, lease = 1n): Uint8Array | undefined {
+/** Returns the command that the ordinary path builds, or undefined if it builds none. */
+function ordinaryCommand(request: Uint8Array): Uint8Array | undefined {
   try {
-    const put = putOperation(PutRequest.decode(request));
-    const operation = put.update === undefined ? put : { ...put, lease };
-    return encodeCommand(nodePlatform, { operation, limits: undefined, ticket });
+    return encodeCommand(nodePlatform, { operation: putOperation(PutRequest.decode(request)), limits: undefined });
   } catch (error) {
     if (error instanceof ProtoError || error instanceof Refused) return undefined;
     throw error;
@@ -33,19 +28,18 @@ function ordinaryCommand(request: Uint8Array, ticket?: Ticket, lease = 1n): Uint
 
 /** Returns whether the request takes the fast path. If it does, also asserts that the fast and ordinary paths build the same command. */
 function check(request: Uint8Array): boolean {
-  return [undefined, TICKET].every((ticket) => {
-    const command = plainPutCommand(request, ticket);
-    if (command === undefined) return false;
-    const { lease } = decodeCommand(nodePlatform, command).operation as PutOperation;
-    assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request, ticket, lease) ?? []));
-    return true;
-  });
+  const command = plainPutCommand(request);
+  if (command === undefined) return omittingPut(request) !== undefined;
+  assert.deepEqual(Buffer.from(command), Buffer.from(ordinaryCommand(request) ?? []));
+  return true;
 }
 
 /** The fields that Quorate's client adds to a put. */
 const added: fc.Arbitrary<MessageInit<PutRequest>> = fc.oneof(
-  fc.constantFrom({}, { prevKv: true }),
-  fc.constantFrom(1, 128, 600_000, 2 ** 53 - 1).map((ttlMs) => ({ prevKv: true, lease: 1n, ignoreLease: true, ttlMs })),
+  fc.constantFrom({}, { prevKv: true, omitPrev: true }),
+  fc
+    .constantFrom(1, 128, 600_000, 2 ** 53 - 1)
+    .map((ttlMs) => ({ prevKv: true, omitPrev: true, lease: 1n, ignoreLease: true, ttlMs })),
 );
 
 const sized = (sizes: readonly number[]): fc.Arbitrary<Uint8Array> =>
@@ -60,7 +54,7 @@ test('the puts of our client take the fast path, whatever their sizes, with the 
   fc.assert(
     fc.property(key, value, added, (aKey, aValue, fields) => {
       const isShort = check(PutRequest.encode({ key: aKey, value: aValue, ...fields }));
-      const isExpected = aKey.length > 0 && aValue.length > 0;
+      const isExpected = aKey.length > 0 && (aValue.length > 0 || fields.omitPrev === true);
       assert.equal(isShort, isExpected);
     }),
     { numRuns: 500 },

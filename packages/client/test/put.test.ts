@@ -1,0 +1,53 @@
+/** Tests which request carries a put. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { BasicStore } from '@quorate/api/store/basic-store';
+import { ETCD_ERRORS } from '@quorate/proto';
+import { type Wire, WireBackend } from '../src/common/wire-backend.js';
+import { ClientError } from '../src/index.js';
+
+/** Returns the methods that a small put, a large one, one with a time to live and one with a lease call. */
+async function methodsAt(isQuorate: boolean): Promise<readonly string[]> {
+  const methods: string[] = [];
+  const call = async ({ name }: { name: string }): Promise<object> => {
+    methods.push(name);
+    return { responses: [] };
+  };
+  const { kv } = new BasicStore(new WireBackend({ takesAnyValue: true, isQuorate, call } as unknown as Wire));
+  await kv.put('a', 'small');
+  await kv.put('a', 'large'.repeat(1_000));
+  await kv.put('a', 'small', { ttlMs: 1_000 });
+  await kv.put('a', 'small', { lease: 7n });
+  return methods;
+}
+
+test('a put is a Put request at Quorate, and elsewhere only if it is small and has no lease', async () => {
+  assert.deepEqual(await methodsAt(true), ['Put', 'Put', 'Put', 'Put']);
+  assert.deepEqual(await methodsAt(false), ['Put', 'Txn', 'Txn', 'Txn']);
+});
+
+test("a put with a time to live falls back if etcd has taken Quorate's place", async () => {
+  const { grpcCode, text } = ETCD_ERRORS.LeaseProvided;
+  const call = async ({ name }: { name: string }): Promise<object> => {
+    if (name === 'Put') throw new ClientError(grpcCode, 'invalid', text);
+    return { header: { revision: 5 }, responses: [] };
+  };
+  const { kv } = new BasicStore(new WireBackend({ takesAnyValue: true, isQuorate: true, call } as unknown as Wire));
+  assert.equal((await kv.put('a', 'small', { ttlMs: 1_000 })).revision, 5);
+});
+
+test('a repeated put does not take a missing pair for a new key, because a member of 0.7.0 cannot tell', async () => {
+  const key = Buffer.from('a');
+  const call = (
+    method: { name: string },
+    _request: unknown,
+    _options: unknown,
+    onSend?: (isInDoubt: boolean) => void,
+  ) => {
+    onSend?.(true);
+    const found = { key, value: Buffer.alloc(0), createRevision: 2 };
+    return Promise.resolve({ header: { revision: 5 }, ...(method.name === 'Range' && { kvs: [found] }) });
+  };
+  const backend = new WireBackend({ takesAnyValue: true, call } as unknown as Wire);
+  assert.equal((await backend.put(key, '', {}))?.created, false);
+});
