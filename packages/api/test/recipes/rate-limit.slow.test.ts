@@ -205,6 +205,15 @@ test('a bucket as release 0.7.0 stored it keeps counting beside another period',
   assert.equal((await store.rateLimit('a', BUCKET)).retryAfterMs, 3_000_000);
 });
 
+test('a period that joins a busy limit keeps its own keys, whatever the plain ones hold later', async () => {
+  const store = testStore();
+  const hourly = { count: 1, perMs: 3_600_000 };
+  for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
+  assert.equal((await store.rateLimit('a', hourly)).allowed, true);
+  for (let slot = 0; slot < 20; slot++) await store.kv.put(`quorate/limits/a/${slot}`, '3600000', { ttlMs: 60_000 });
+  assert.equal((await store.rateLimit('a', hourly)).retryAfterMs, 3_600_000);
+});
+
 test('periods stay apart among the keys of many longer names', async () => {
   const store = testStore();
   const daily = { count: 2, perMs: 86_400_000 };

@@ -89,6 +89,8 @@ export class SlotIndex {
   #writes = 0;
   /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
   isCrowded = false;
+  /** Whether other periods of the limit's name may have keys (limit-periods.ts). Undefined after a change of such a key. */
+  hasPeriods: boolean | undefined;
 
   constructor(found: FoundSlots) {
     this.#found = found;
@@ -187,6 +189,10 @@ export class SlotIndexes {
     return this.#byPrefix.get(prefix) ?? (this.#build(prefix, Number.POSITIVE_INFINITY) as SlotIndex);
   }
 
+  kept(prefix: Key): SlotIndex | undefined {
+    return this.#byPrefix.get(prefix);
+  }
+
   /** Like of(), but returns undefined if the index would take long to build. */
   atHand(prefix: Key): SlotIndex | undefined {
     return this.#byPrefix.get(prefix) ?? this.#build(prefix, EARLY_VISITS_MAX);
@@ -251,6 +257,8 @@ export class SlotIndexes {
     this.#keyCount = undefined;
     if (this.#byPrefix.size === 0) return;
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
+    const plain = prefix.endsWith('ms/') ? this.kept(prefix.slice(0, prefix.lastIndexOf('@'))) : undefined;
+    if (plain !== undefined) plain.hasPeriods = undefined;
     const index = this.#byPrefix.get(prefix);
     const slot = index && slotOf(key, prefix.length);
     if (index === undefined || slot === undefined) return;

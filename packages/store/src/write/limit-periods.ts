@@ -84,12 +84,22 @@ function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpd
     (check.tokens === undefined ? windowPeriod(keyspace, at) : bucketPeriod(keyspace, at));
   const [plain, own] = [prefix + suffix, periodPrefix(prefix, check.ttlMs) + suffix];
   // A period stays at its own keys when the plain ones expire, or its earlier calls would no longer count.
-  if (periodAt(own) !== undefined) return own;
+  if ((mayHavePeriods(keyspace, prefix) ? periodAt(own) : state.pending?.(own)) !== undefined) return own;
   const plainMs = periodAt(plain);
   if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
   for (const other of periodPrefixes(keyspace, prefix))
     if (isCountdownAt(state, other + suffix, check)) return other + suffix;
   return plainMs !== undefined && arePeriodsApart(plainMs, check.ttlMs) ? own : plain;
+}
+
+/** Most names have one period. A busy limit's index remembers that, which saves each check a search of the tree. */
+function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boolean {
+  const index = slots.kept(prefix);
+  if (index !== undefined && index.hasPeriods === undefined) {
+    const { from, to } = periodsRange(prefix);
+    index.hasPeriods = findsLiveKey(new Cursor(tree.root, versions, { key: from, rangeEnd: to }, true));
+  }
+  return index?.hasPeriods ?? true;
 }
 
 /** Lists the prefixes of a name's periods that have their own keys. */
