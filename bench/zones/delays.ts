@@ -1,0 +1,45 @@
+/** The network of main.ts: forwards ports on loopback, and delays all bytes. Arguments: milliseconds each way, then pairs FROM:TO. */
+import { once } from 'node:events';
+import { connect, createServer, type Socket } from 'node:net';
+
+/** Longest sleep in milliseconds while bytes wait. Timers would be off by up to a millisecond, which is the whole delay. */
+const NAP_MS = 0.1;
+const NAP = new Int32Array(new SharedArrayBuffer(4));
+
+const [delayMs, ...pairs] = process.argv.slice(2);
+const waiting: { readonly dueMs: number; readonly to: Socket; readonly chunk: Buffer }[] = [];
+
+function deliver(): void {
+  for (let [first] = waiting; first !== undefined; [first] = waiting) {
+    const leftMs = first.dueMs - performance.now();
+    if (leftMs > 0) {
+      Atomics.wait(NAP, 0, 0, Math.min(leftMs, NAP_MS));
+      setImmediate(deliver);
+      return;
+    }
+    first.to.write(first.chunk);
+    waiting.shift();
+  }
+}
+
+function carry(from: Socket, to: Socket): void {
+  from
+    .setNoDelay(true)
+    .on('error', () => {})
+    .on('close', () => to.destroy());
+  from.on('data', (chunk: Buffer) => {
+    if (waiting.push({ dueMs: performance.now() + Number(delayMs), to, chunk }) === 1) setImmediate(deliver);
+  });
+}
+
+for (const pair of pairs) {
+  const [from, to = 0] = pair.split(':').map(Number);
+  const server = createServer((near) => {
+    const far = connect(to, '127.0.0.1');
+    carry(near, far);
+    carry(far, near);
+  });
+  await once(server.listen(from, '127.0.0.1'), 'listening');
+}
+process.on('disconnect', () => process.exit());
+process.send?.('ready');
