@@ -13,9 +13,18 @@ export async function dispatchOver(calls: Calls, worker: Applicant, signal: Abor
   try {
     // The stream has no deadline, because a worker waits until an endpoint can be reached.
     const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
-    const ask: Ask = (request) => void stream.send(request);
+    let hasSuccessors = false;
+    const ask: Ask = (request) => {
+      // The dispatcher offers a group's next job when it sees the claim of the one before. After a claim at the leader, a short job has
+      // ended by then, and the offer goes back. The group then loses more time than the detour through the dispatcher's member takes.
+      if (hasSuccessors && request.returned?.length) calls.router?.stayHome();
+      void stream.send(request);
+    };
     ask({ queue, lease, permits, periodMs });
-    for await (const response of stream) worker.receive(response, ask);
+    for await (const response of stream) {
+      hasSuccessors ||= response.spares.some(({ follows }) => follows !== '');
+      worker.receive(response, ask);
+    }
   } catch (error) {
     if (signal.aborted) return;
     if (!(error instanceof ClientError)) throw error;

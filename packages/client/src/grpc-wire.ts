@@ -55,6 +55,11 @@ export class GrpcWire implements Wire {
     return this.calls.numbering.isSupported;
   }
 
+  /** @internal */
+  readSource(): unknown {
+    return this.isQuorate ? this.calls.readSource : undefined;
+  }
+
   call<Request, Response>(
     method: Method<Request, Response, 'unary'>,
     request: MessageInit<Request>,

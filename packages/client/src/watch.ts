@@ -18,7 +18,15 @@ import {
   type WatchEvent,
   type WatchSettings,
 } from '@quorate/api';
-import { GRPC_CODES, SERVICES, type WatchRequest, type WatchResponse, type Event as WireEvent } from '@quorate/proto';
+import { onAbort } from '@quorate/api/common/signals';
+import {
+  GRPC_CODES,
+  type ResponseHeader,
+  SERVICES,
+  type WatchRequest,
+  type WatchResponse,
+  type Event as WireEvent,
+} from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
 import { DIALECT } from './arguments/dialect.js';
 import type { Calls } from './calls/calls.js';
@@ -94,12 +102,16 @@ export class WatchStreams {
   #memberId: bigint | undefined;
   /** Time at which that member's stream ended, in milliseconds of performance.now(). */
   #lostMs = -Infinity;
+  /** Gives the revision of the client's last write before the watch. A watch from now on must not report it, although its member may lag. */
+  readonly #lastWrite: ((header: ResponseHeader | undefined) => number) | undefined;
 
   constructor(calls: Calls, range: KeyRange, settings: WatchSettings) {
     this.#calls = calls;
     this.#range = range;
     this.#settings = settings;
     this.#nextRevision = settings.startRevision;
+    this.#lastWrite = calls.router?.lastWrite();
+    onAbort(settings.signal, calls.watches.add(range));
   }
 
   async *batches(): AsyncGenerator<WatchBatch, void, undefined> {
@@ -175,7 +187,7 @@ export class WatchStreams {
         if (rewind !== undefined) throw rewind;
         this.#calls.hasMetVoter = true;
         this.#arriveAt(header?.memberId);
-        if (this.#nextRevision === 0) this.#nextRevision = revision + 1;
+        if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
       }
@@ -188,8 +200,9 @@ export class WatchStreams {
       // events.
       const upTo = complete.at(-1)?.kv?.modRevision ?? (all.length === 0 ? revision : 0);
       if (upTo < this.#nextRevision) continue;
+      const fresh = complete.filter(({ kv }) => (kv?.modRevision ?? upTo) >= this.#nextRevision);
       this.#nextRevision = upTo + 1;
-      yield { revision: upTo, events: eventsOf(complete) };
+      yield { revision: upTo, events: eventsOf(fresh) };
     }
   }
 

@@ -12,7 +12,7 @@ export interface FakeServer {
 /** A server that passes every stream to `onStream`. Like etcd, it first refuses an encoding that it does not know, such as a ticket's. */
 export async function fakeServer(
   onStream: (stream: ServerHttp2Stream, path: string, headers: IncomingHttpHeaders) => void,
-  options: ServerOptions = {},
+  options: ServerOptions & { readonly takesTickets?: boolean } = {},
 ): Promise<FakeServer> {
   const server = createServer(options);
   const sockets = new Set<Socket>();
@@ -20,7 +20,8 @@ export async function fakeServer(
   server.on('sessionError', () => undefined);
   server.on('stream', (stream, headers) => {
     stream.on('error', () => undefined);
-    if (headers['grpc-encoding'] === undefined) onStream(stream, headers[':path'] ?? '', headers);
+    if (headers['grpc-encoding'] === undefined || options.takesTickets)
+      onStream(stream, headers[':path'] ?? '', headers);
     else refuse(stream.resume(), GRPC_CODES.UNIMPLEMENTED, 'grpc: Decompressor is not installed');
   });
   await new Promise<void>((resolve) => {
@@ -43,10 +44,10 @@ export function refuse(stream: ServerHttp2Stream, status: number, message: strin
   );
 }
 
-/** Ends a call with success and an empty response. */
-export function succeed(stream: ServerHttp2Stream): void {
+/** Ends a call with success. The default response is empty. */
+export function succeed(stream: ServerHttp2Stream, frame: Uint8Array = Buffer.alloc(5)): void {
   begin(stream);
-  stream.end(Buffer.alloc(5));
+  stream.end(frame);
 }
 
 function begin(stream: ServerHttp2Stream): void {

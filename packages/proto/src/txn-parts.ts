@@ -1,4 +1,4 @@
-/** Walks a transaction, for the messages and audit lines that say which keys it names. */
+/** Walks a transaction, to find out which keys it names and how it reads them. */
 import type { MessageInit, TxnRequest } from './index.js';
 
 export interface TxnPart {
@@ -17,4 +17,10 @@ export function* partsOf(txn: MessageInit<TxnRequest>): Generator<TxnPart, void,
       else yield { key: (range ?? requestPut)?.key, rangeEnd: range?.rangeEnd, isRead: requestRange !== undefined };
     }
   }
+}
+
+/** Whether a transaction is nothing but a list of serializable ranges. */
+export function isSerializable({ compare, success, failure }: MessageInit<TxnRequest>): boolean {
+  if (compare?.length || failure?.length || !success?.length) return false;
+  return success.every(({ requestRange }) => requestRange?.serializable === true);
 }

@@ -204,7 +204,7 @@ export const requests: readonly Mutant[] = [
     planted: 'transact(): a key that is added to a range that was read is no conflict',
     kind: 'safety',
     edits: [
-      inApi('recipes/transact/read-set', 'modRevision: this.#revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER'),
+      inApi('recipes/transact/read-set', 'modRevision: this.revision + 1', 'modRevision: Number.MAX_SAFE_INTEGER'),
     ],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
@@ -223,7 +223,7 @@ export const requests: readonly Mutant[] = [
     name: 'transaction-reads-two-revisions',
     planted: 'transact(): concurrent first reads each take the newest revision',
     kind: 'safety',
-    edits: [inApi('recipes/transact/read-set', 'while (this.#firstRead !== undefined)', 'while (false)')],
+    edits: [inApi('recipes/transact/shared-reads', 'this.#firstRead = reading.then(ended, ended);', '')],
     test: 'packages/simulator/dist/test/transactions.slow.test.js',
     outOfReach: 'these runs have no recipes; the runs of transact() are in that test',
   },

@@ -211,6 +211,12 @@ export interface Backend extends FastPaths {
   readonly callTimeoutMs?: number | undefined;
   /** Returns the store's size and its quota, which is not positive if none is known. @internal */
   quota?(call: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }>;
+  /**
+   * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every read of a scan or a
+   * transaction asks for a quorum.
+   * @internal
+   */
+  readSource?(): unknown;
   /** Returns a random number in [0, 1). */
   random(): number;
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult>;

@@ -42,11 +42,10 @@ import {
   type UpdateOptions,
 } from './kv-options.js';
 import { checkLifetime, type JsonPatch, op, putOf, when } from './operations.js';
+import { RevisionReads } from './revision-reads.js';
 import { Txn } from './txn.js';
 import type { GuardedResult, Guards, TxnSender } from './writes.js';
 
-/** Most keys in one request of getMany(). This is etcd's default limit on the operations of a transaction. */
-const REQUEST_KEYS_MAX = 128;
 const PAGE_KEYS_DEFAULT = 1_000;
 /** Number of keys to request for the first page, before the size of the values is known. */
 const FIRST_PAGE_KEYS = 32;
@@ -95,13 +94,12 @@ export class Kv {
   async getMany(keys: readonly Bytes[], options?: GetOptions): Promise<(KeyValue | undefined)[]> {
     const taken = this.#dialect.options('getMany', options, GET);
     const all = this.#dialect.check(keysOf, 'keys', keys);
-    const { found } = await readKeys(
-      this.#backend,
-      all.filter(({ length }) => length > 0),
-      taken,
+    const found = await new RevisionReads(this.#backend, taken.revision, isSerializable(taken)).ranges(
+      all.filter(({ length }) => length > 0).map((key) => ({ key })),
+      budget(this.#backend.clock, taken),
     );
     let next = 0;
-    return all.map(({ length }) => (length > 0 ? found[next++] : undefined));
+    return all.map(({ length }) => (length > 0 ? found[next++]?.keyValues[0] : undefined));
   }
 
   /** Reads a range in one response. Reads every key if no range is given. */
@@ -206,12 +204,15 @@ export class Kv {
     }
   }
 
-  #read(selected: KeyRange, options: RangeOptions): Promise<RangeResult> {
+  #read(
+    selected: KeyRange,
+    options: RangeOptions,
+    serializable: boolean = isSerializable(options),
+  ): Promise<RangeResult> {
     const { revision, limit, keysOnly, countOnly, descending, after } = options;
     const sort = descending === true ? ({ by: 'key', descending } as const) : options.sort;
     const sortTarget = sort && SORT_TARGETS[sort.by];
     const sortOrder = sort && (sort.descending === true ? 'DESCEND' : 'ASCEND');
-    const serializable = isSerializable(options);
     const rest = rangeAfter(selected, after as Uint8Array | undefined, sortOrder === 'DESCEND');
     if (rest === undefined) {
       // The empty page still needs a revision. etcd denies an empty range to every user but root, so this read asks for one key.
@@ -263,12 +264,13 @@ export class Kv {
   async *#pages(range: KeyRange, options: ScanOptions): AsyncGenerator<KeyValue, void, undefined> {
     const { pageKeys = PAGE_KEYS_DEFAULT, keysOnly } = options;
     let { after } = options;
-    let revision = options.revision ?? 0;
+    const reads = new RevisionReads(this.#backend, options.revision, isSerializable(options));
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
     for (;;) {
+      const paged = { ...options, after, limit };
       let page: RangeResult;
       try {
-        page = await this.#read(range, { ...options, after, revision, limit });
+        page = await reads.read((revision, serializable) => this.#read(range, { ...paged, revision }, serializable));
       } catch (error) {
         // The page was too large, because its values are bigger than estimated. Retry with fewer keys.
         const mayBeTooLarge = error instanceof StoreError && error.code === 'busy' && error.refusal !== 'RateLimited';
@@ -276,7 +278,6 @@ export class Kv {
         limit = Math.ceil(limit / 8);
         continue;
       }
-      if (revision === 0) revision = page.revision;
       yield* page.keyValues;
       const last = page.keyValues.at(-1);
       if (!page.more || last === undefined) return;
@@ -285,26 +286,6 @@ export class Kv {
       after = last.key;
     }
   }
-}
-
-/** Reads keys at one revision, which it returns too. */
-export async function readKeys(
-  backend: Backend,
-  keys: readonly Uint8Array[],
-  options: GetOptions,
-): Promise<{ readonly revision: number; readonly found: readonly (KeyValue | undefined)[] }> {
-  const [left, serializable] = [budget(backend.clock, options), isSerializable(options)];
-  const found: (KeyValue | undefined)[] = [];
-  let { revision = 0 } = options;
-  for (let from = 0; from < keys.length; from += REQUEST_KEYS_MAX) {
-    const success = keys
-      .slice(from, from + REQUEST_KEYS_MAX)
-      .map((key) => ({ requestRange: { key, revision, serializable } }));
-    const response = await backend.txn({ success }, left());
-    revision ||= response.revision;
-    for (const result of response.results) found.push(result.kind === 'range' ? result.keyValues[0] : undefined);
-  }
-  return { revision, found };
 }
 
 function keysOf(name: string, keys: unknown): readonly Uint8Array[] {

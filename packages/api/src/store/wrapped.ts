@@ -64,6 +64,7 @@ export function wrapped(backend: Backend): Backend {
     callTimeoutMs,
     dispatch,
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
+    readSource: () => backend.readSource?.(),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
     leases: {

@@ -12,10 +12,9 @@ import {
   GRPC_CODES,
   type MessageInit,
   type Method,
-  type RangeRequest,
-  type RangeResponse,
   type ResponseHeader,
   SERVICES,
+  type StatusResponse,
 } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { TICKET_PATHS } from '@quorate/proto/tickets';
@@ -24,7 +23,7 @@ import type { CallOptions } from '../arguments/options.js';
 import { explainDenial } from '../common/denials.js';
 import { type CallFailure, type ClientError, invalidRequest } from '../common/errors.js';
 import { Backoff } from '../transport/backoff.js';
-import type { Connection, LeaseClock } from '../transport/connection.js';
+import type { Connection, ConnectionOwner, LeaseClock } from '../transport/connection.js';
 import { Endpoints } from '../transport/endpoints.js';
 import { frameOf, withTicket } from '../transport/framing.js';
 import { type GrpcCall, type GrpcRequest, leave, type OnSilence } from '../transport/grpc-call.js';
@@ -33,12 +32,14 @@ import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
 import { CallAdmission } from './admission.js';
 import { HighWater, isBehind } from './high-water.js';
 import { Logins } from './logins.js';
+import { OwnWatches } from './own-watches.js';
 import { type PendingCall, PendingCalls } from './pending.js';
-import { isRead, needsVoter } from './reads.js';
+import { isRead, type LocalRead, localReadOf, needsVoter } from './reads.js';
 import { ClientStream } from './stream.js';
 import { type Token, Tokens } from './tokens.js';
 import { tracedError } from './traced-error.js';
 import { AttemptFailure, exchange } from './unary.js';
+import { WriteRouter } from './write-router.js';
 
 /**
  * Maximum number of times that a call is retried with a new auth token. Without a limit, a call could retry forever, because every change
@@ -47,7 +48,6 @@ import { AttemptFailure, exchange } from './unary.js';
 const TOKEN_RENEWALS_MAX = 3;
 
 const NO_OPTIONS: CallOptions = {};
-const { Range: RANGE } = SERVICES['etcdserverpb.KV'];
 const { Authenticate: AUTHENTICATE } = SERVICES['etcdserverpb.Auth'];
 const { Status: STATUS } = SERVICES['etcdserverpb.Maintenance'];
 
@@ -66,6 +66,11 @@ export class Calls {
   readonly user: string | undefined;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
+  readonly watches: OwnWatches = new OwnWatches();
+  /** Undefined for a client with one endpoint. */
+  readonly router: WriteRouter | undefined;
+  /** The origin of the last response to a read. Each change makes a new object. */
+  readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
   hasMetVoter = false;
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
@@ -80,7 +85,12 @@ export class Calls {
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
     this.user = auth?.user;
-    this.#endpoints = new Endpoints(origins, { settings, security, leaseClock, probe: (one) => this.#probe(one) });
+    const owner: ConnectionOwner = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
+    this.#endpoints = new Endpoints(origins, owner);
+    this.router =
+      origins.length > 1
+        ? new WriteRouter(origins, owner, (one) => this.#status(one).catch(() => undefined))
+        : undefined;
     this.#admission = new CallAdmission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
@@ -115,7 +125,7 @@ export class Calls {
     const frame = encode(method, request);
     const isRepeatable = isRead(method, request);
     const isAnywhere = options.endpoint === undefined;
-    const range = isAnywhere && method.path === RANGE.path ? (request as MessageInit<RangeRequest>) : undefined;
+    const local = isAnywhere && isRepeatable ? localReadOf(method, request) : undefined;
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
     if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
@@ -126,6 +136,7 @@ export class Calls {
     const write = !isRepeatable && TICKET_PATHS.has(method.path) ? this.numbering.begin() : undefined;
     const facts = this.#factsOf(options, isRepeatable, write);
     const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length, options) : undefined;
+    const router = isAnywhere && write !== undefined ? this.router : undefined;
     /** The cluster that may have applied the write. After a restore, the same endpoints lead to another. */
     let clusterId = 0n;
     try {
@@ -139,13 +150,21 @@ export class Calls {
           const hasTicket = ticket !== undefined;
           const head = { path: method.path, metadata, token: this.#tokens.current, limits: call, onSilence, hasTicket };
           const message = hasTicket ? withTicket(frame, ticket, isInDoubt ? clusterId : 0n) : frame;
-          const sent = exchange(connection, head, message, method.response);
-          const response = await (range?.serializable === true
-            ? (this.#notBehind(sent as Promise<RangeResponse>, connection, head, range) as Promise<Response>)
-            : sent);
-          const { header } = response as { readonly header?: ResponseHeader };
-          connection.memberId = header?.memberId ?? connection.memberId;
-          if (isAnywhere) this.highWater.see(header);
+          const send = (to: Connection): Promise<Response> => exchange(to, head, message, method.response);
+          let response: Response | undefined;
+          if (router !== undefined) {
+            // A write that cannot be repeated must not depend on a second member, and `metadata` may hold a login that is checked anew there.
+            const needsHome =
+              write?.isRecognised !== true || metadata !== undefined || this.watches.maySee(method, request);
+            response = await router.send(connection, call, needsHome, send);
+            if (response === undefined) continue;
+          } else {
+            const sent = send(connection);
+            response = await (local === undefined ? sent : this.#notBehind(sent, connection, head, method, local));
+            connection.memberId = headerOf(response)?.memberId ?? connection.memberId;
+            if (isAnywhere && isRepeatable) this.#noteSource(connection);
+          }
+          if (isAnywhere) this.highWater.see(headerOf(response));
           this.hasMetVoter ||= needsVoter(method, request);
           write?.succeeded();
           return response;
@@ -226,7 +245,7 @@ export class Calls {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#closing.abort(new Error('the client was closed'));
-    await Promise.all([this.#pending.close(this.closing.reason), this.#endpoints.close()]);
+    await Promise.all([this.#pending.close(this.closing.reason), this.#endpoints.close(), this.router?.close()]);
   }
 
   #begin(timeoutMs: number, signal: AbortSignal | undefined): PendingCall {
@@ -274,25 +293,37 @@ export class Calls {
     return endpoint === undefined && (this.#hasSeveralEndpoints || this.hasMetVoter);
   }
 
+  #noteSource(connection: Connection): void {
+    const { memberId } = connection;
+    if (this.readSource?.connection !== connection || this.readSource.memberId !== memberId)
+      this.readSource = { connection, memberId };
+  }
+
   /** Returns the response to a serializable read. If its member lacks what the client has seen elsewhere, reads again, linearizably. */
-  async #notBehind(
-    sent: Promise<RangeResponse>,
+  async #notBehind<Request, Response>(
+    sent: Promise<Response>,
     connection: Connection,
     head: GrpcRequest,
-    request: MessageInit<RangeRequest>,
-  ): Promise<RangeResponse> {
+    method: Method<Request, Response>,
+    read: LocalRead,
+  ): Promise<Response> {
     const { mark } = this.highWater;
     if (mark === undefined) return await sent;
     try {
       const response = await sent;
-      if (!isBehind(response.header, mark)) return response;
+      if (read.revision > 0 || !isBehind(headerOf(response), mark)) return response;
     } catch (error) {
       const isFuture = error instanceof AttemptFailure && refusalOf(error.failure) === 'FutureRevision';
-      if (!isFuture || (request.revision ?? 0) > mark.revision) throw error;
+      if (!isFuture || read.revision > mark.revision) throw error;
     }
     if (!connection.isOpen) throw notOpen(connection);
-    const fresh = await exchange(connection, head, encode(RANGE, { ...request, serializable: false }), RANGE.response);
-    this.highWater.correct(mark, fresh.header);
+    const fresh = await exchange(
+      connection,
+      head,
+      encode(method, read.linearizable() as MessageInit<Request>),
+      method.response,
+    );
+    this.highWater.correct(mark, headerOf(fresh));
     return fresh;
   }
 
@@ -355,9 +386,13 @@ export class Calls {
     return connection;
   }
 
+  #status(connection: Connection): Promise<StatusResponse> {
+    return this.#ask(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
+  }
+
   async #probe(connection: Connection): Promise<boolean> {
     try {
-      const { header } = await this.#ask(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
+      const { header } = await this.#status(connection);
       connection.memberId = header?.memberId;
       return true;
     } catch (error) {
@@ -416,6 +451,10 @@ function maySend(call: PendingCall, connection: Connection): boolean {
   if (connection.isOpen) return true;
   if (connection.isCrowded) return false;
   throw notOpen(connection);
+}
+
+function headerOf(response: unknown): ResponseHeader | undefined {
+  return (response as { readonly header?: ResponseHeader }).header;
 }
 
 function notOpen(connection: Connection): AttemptFailure {

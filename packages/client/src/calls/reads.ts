@@ -1,5 +1,6 @@
 /** Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it is a read. */
 import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+import { isSerializable } from '@quorate/proto/txn-parts';
 
 const READS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
@@ -40,6 +41,28 @@ export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boole
 export function needsVoter({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
   if (path === '/etcdserverpb.KV/Range') return (request as MessageInit<RangeRequest>).serializable !== true;
   return path !== '/etcdserverpb.Maintenance/Status';
+}
+
+/** A read that a member serves from its own state. */
+export interface LocalRead {
+  /** The revision that it names, or 0 for the newest. */
+  readonly revision: number;
+  linearizable(): object;
+}
+
+export function localReadOf({ path }: Pick<AnyMethod, 'path'>, request: unknown): LocalRead | undefined {
+  if (path === '/etcdserverpb.KV/Range') {
+    const range = request as MessageInit<RangeRequest>;
+    if (range.serializable !== true) return undefined;
+    return { revision: range.revision ?? 0, linearizable: () => ({ ...range, serializable: false }) };
+  }
+  const txn = request as MessageInit<TxnRequest>;
+  if (path !== '/etcdserverpb.KV/Txn' || !isSerializable(txn)) return undefined;
+  const ranges = txn.success?.map(({ requestRange }) => requestRange) ?? [];
+  return {
+    revision: ranges.reduce((lowest, range) => Math.min(lowest, range?.revision ?? 0), Infinity),
+    linearizable: () => ({ success: ranges.map((range) => ({ requestRange: { ...range, serializable: false } })) }),
+  };
 }
 
 function isReadOnly({ success, failure }: MessageInit<TxnRequest>, depth: number): boolean {

@@ -42,6 +42,8 @@ const PUT_BYTES_MAX = 1024;
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
   /** @internal */
   readonly dispatch?: Backend['dispatch'];
+  /** @internal */
+  readSource?(): unknown;
   /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
   readonly takesAnyValue?: boolean;
   /** Whether the server is known to have Quorate's extensions. */
@@ -89,6 +91,11 @@ export class WireBackend implements Backend {
   async quota(options: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }> {
     const { dbSizeInUse, dbSizeQuota } = await this.#wire.call(MAINTENANCE.Status, {}, options);
     return { bytesUsed: dbSizeInUse, bytesMax: dbSizeQuota };
+  }
+
+  /** @internal */
+  readSource(): unknown {
+    return this.#wire.readSource?.();
   }
 
   async range(request: MessageInit<RangeRequest>, options: CallOptions): Promise<RangeResult> {

@@ -22,6 +22,7 @@ import {
 } from '@quorate/api';
 import { numbered } from '@quorate/api/common/fallback';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
+import { isSerializable } from '@quorate/proto/txn-parts';
 import {
   type Command,
   isReadOnly,
@@ -125,6 +126,11 @@ export class MemberBackend implements Backend {
     return this.#door.quota();
   }
 
+  /** @internal */
+  readSource(): unknown {
+    return ownStoreOf(this.#door);
+  }
+
   async get(key: Bytes, options: GetOptions): Promise<KeyValue | undefined> {
     const at = toKey('key', key);
     const { revision, consistency = 'linearizable' } = options;
@@ -186,7 +192,10 @@ export class MemberBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, call: WriteOptions): Promise<TxnResult> {
     const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
-    if (isReadOnly(operation)) return await this.#bounded(call, 'rejected', () => this.#query(operation, call));
+    if (isReadOnly(operation))
+      return await this.#bounded(call, 'rejected', () =>
+        this.#query(operation, isSerializable(request) ? 'serializable' : 'linearizable', call),
+      );
     return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }
 
@@ -243,8 +252,8 @@ export class MemberBackend implements Backend {
   }
 
   /** Runs a transaction that only reads, without a log entry. */
-  async #query(operation: TxnOperation, call: CallOptions): Promise<TxnResult> {
-    await this.#read('linearizable', call);
+  async #query(operation: TxnOperation, consistency: Consistency, call: CallOptions): Promise<TxnResult> {
+    await this.#read(consistency, call);
     this.#checkRead?.(operation);
     const answer = this.#door.store().longQuery(operation);
     return 'walks' in answer ? await longTxnResultOf(answer, queryResultsMax()) : txnResultOf(answer);

@@ -131,6 +131,10 @@ export class TestProcess implements Backend {
     this.#awake = new Promise(() => {});
   }
 
+  readSource(): unknown {
+    return this.#backend.readSource();
+  }
+
   range(request: MessageInit<RangeRequest>, call: CallOptions): Promise<RangeResult> {
     return this.#call(false, call, () => this.#backend.range(request, {}));
   }

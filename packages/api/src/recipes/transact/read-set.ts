@@ -2,13 +2,12 @@
 import { contains, isOneKey, overlaps, type Span, spanOf } from '../../arguments/key-order.js';
 import type { KeyRange } from '../../arguments/selection.js';
 import type { Bounds } from '../../common/bounds.js';
-import { StoreError } from '../../common/errors.js';
 import { textOfId } from '../../common/key-texts.js';
 import { idOf } from '../../common/octets.js';
-import type { Backend, Condition, KeyValue, RangeResult } from '../../store/backend.js';
-import { unwatched } from '../../store/boundary.js';
-import { readKeys } from '../../store/kv.js';
+import type { Backend, Condition, KeyValue } from '../../store/backend.js';
 import { when } from '../../store/operations.js';
+import type { RangeFound } from '../../store/revision-reads.js';
+import { SharedReads } from './shared-reads.js';
 
 export interface ReadPage {
   /** 0 for no limit. */
@@ -18,39 +17,34 @@ export interface ReadPage {
 }
 
 export class ReadSet {
-  /** Whether a read has found the revision compacted. The function must then run again, even if it has caught that error. */
-  isCompacted = false;
-  readonly #backend: Backend;
-  readonly #left: () => Bounds;
-  /** The revision of all reads, or 0 until the first read has ended. */
-  #revision: number;
-  #firstRead: Promise<unknown> | undefined;
+  readonly #reads: SharedReads;
   readonly #keys = new Map<string, Condition>();
   readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
 
   constructor(backend: Backend, left: () => Bounds, revision: number) {
-    this.#backend = backend;
-    this.#left = left;
-    this.#revision = revision;
+    this.#reads = new SharedReads(backend, left, revision);
   }
 
   get revision(): number {
-    return this.#revision;
+    return this.#reads.revision;
+  }
+
+  /** Whether a read has found the revision compacted. The function must then run again, even if it has caught that error. */
+  get isCompacted(): boolean {
+    return this.#reads.isCompacted;
   }
 
   async keys(keys: readonly Uint8Array[], isGuarded: boolean): Promise<readonly (KeyValue | undefined)[]> {
     if (keys.length === 0) return [];
-    const { found } = await this.#atRevision((revision) =>
-      readKeys(this.#backend, keys, { revision, ...this.#left() }),
-    );
+    const found = (await this.#reads.read(keys.map((key) => ({ key })))).map(({ keyValues }) => keyValues[0]);
     if (isGuarded) for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
     return found;
   }
 
   /** Reads a range. The caller passes the part that it uses to guardRange(). */
-  range(range: KeyRange, { limit, descending, keysOnly }: ReadPage): Promise<RangeResult> {
+  async range(range: KeyRange, { limit, descending, keysOnly }: ReadPage): Promise<RangeFound> {
     const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
-    return this.#atRevision((revision) => this.#backend.range({ ...request, revision }, this.#left()));
+    return (await this.#reads.read([request]))[0] as RangeFound;
   }
 
   /**
@@ -58,7 +52,7 @@ export class ReadSet {
    * at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
    */
   guardRange(selected: Span, part: KeyRange, found: readonly KeyValue[]): void {
-    const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.#revision + 1 };
+    const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.revision + 1 };
     this.#ranges.set(JSON.stringify(spanOf(part)), { selected, condition });
     for (const { key, modRevision } of found) this.#guardKey(key, modRevision);
   }
@@ -107,33 +101,6 @@ export class ReadSet {
 
   #guardKey(key: Uint8Array, modRevision: number): void {
     this.#keys.set(idOf(key), when.modRevision(key, '=', modRevision));
-  }
-
-  /**
-   * The first read takes the newest revision, and reads beside it wait to learn that revision. All reads are linearizable, so after a
-   * failover a member that lags catches up before it responds.
-   */
-  async #atRevision<Result extends { readonly revision: number }>(
-    read: (revision: number) => Promise<Result>,
-  ): Promise<Result> {
-    while (this.#firstRead !== undefined) await this.#firstRead;
-    const reading = unwatched(() => read(this.#revision));
-    if (this.#revision === 0) {
-      const ended = (revision: number): void => {
-        this.#revision = revision;
-        this.#firstRead = undefined;
-      };
-      this.#firstRead = reading.then(
-        ({ revision }) => ended(revision),
-        () => ended(0),
-      );
-    }
-    try {
-      return await reading;
-    } catch (error) {
-      if (error instanceof StoreError && error.code === 'compacted') this.isCompacted = true;
-      throw error;
-    }
   }
 }
 

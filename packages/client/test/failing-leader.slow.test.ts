@@ -1,0 +1,57 @@
+/** Tests that a write which the leader does not serve goes to the client's home. The members are fakes. */
+import assert from 'node:assert/strict';
+import type { ServerHttp2Stream } from 'node:http2';
+import { type TestContext, test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { GRPC_CODES, PutResponse, StatusResponse } from '@quorate/proto';
+import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
+import { waitUntil } from '@quorate/testkit';
+import { connect } from '../src/index.js';
+import { frameOf } from '../src/transport/framing.js';
+import { fakeServer, isProbe, succeed } from './fake-server.js';
+
+/** The members' ids. Each gives its id as the revision of a put. */
+const [HOME, LEADER] = [1, 2];
+
+/** Returns the member that serves a put, once the leader passes its puts to `fail`. */
+async function servedAfter(
+  t: TestContext,
+  fail: (stream: ServerHttp2Stream, depose: () => void) => void,
+): Promise<number> {
+  let [leader, isFailing] = [BigInt(LEADER), false];
+  const start = async (id: number): Promise<string> => {
+    const header = { clusterId: 9n, memberId: BigInt(id), revision: id, raftTerm: 1 };
+    const serve = async (stream: ServerHttp2Stream, path: string): Promise<void> => {
+      // The home is far away, so that a busy machine cannot make the leader look farther.
+      if (id === HOME) await sleep(50);
+      if (stream.destroyed) return;
+      if (isProbe(path)) succeed(stream, frameOf(StatusResponse, { header, leader, raftTerm: 1, tickets: true }));
+      else if (id === LEADER && isFailing) fail(stream, () => (leader = 0n));
+      else succeed(stream, frameOf(PutResponse, { header, prevKv: {} }));
+    };
+    const server = await fakeServer((stream, path) => void serve(stream.resume(), path), { takesTickets: true });
+    t.after(server.stop);
+    return server.endpoint;
+  };
+  const store = await connect([await start(HOME), await start(LEADER)]);
+  t.after(() => store.close());
+  await waitUntil(async () => (await store.kv.put('a', '1')).revision === LEADER, 'puts go to the leader');
+  isFailing = true;
+  return (await store.kv.put('a', '1')).revision;
+}
+
+for (const refusal of ['RateLimited', 'NoRoom', 'Corrupt', 'RequestTooLarge']) {
+  test(`the home serves a write that the leader refuses as ${refusal}`, async (t) => {
+    const status = { 'grpc-status': GRPC_CODES.RESOURCE_EXHAUSTED, [REFUSAL_TRAILER]: refusal, 'retry-after': '3600' };
+    const headers = { ':status': 200, 'content-type': 'application/grpc', ...status };
+    assert.equal(await servedAfter(t, (stream) => stream.respond(headers, { endStream: true })), HOME);
+  });
+}
+
+test('the home serves a write whose connection to the leader breaks', async (t) => {
+  assert.equal(await servedAfter(t, (stream) => stream.session?.destroy()), HOME);
+});
+
+test('the home serves a write that waits at a leader which is cut off from its peers, but answers pings', async (t) => {
+  assert.equal(await servedAfter(t, (_, depose) => depose()), HOME);
+});
