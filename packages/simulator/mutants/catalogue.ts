@@ -8,6 +8,7 @@ import type { Inexpressible, Mutant } from './mutant.js';
 import { operators } from './operators.js';
 import { reads } from './reads.js';
 import { queues } from './recipes/queues.js';
+import { roundTrips } from './recipes/round-trips.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
 import { sessions } from './recovery/sessions.js';
@@ -36,6 +37,7 @@ export const mutants: readonly Mutant[] = [
   ...suspicion,
   ...sessions,
   ...queues,
+  ...roundTrips,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

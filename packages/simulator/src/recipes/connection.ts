@@ -31,6 +31,8 @@ const PATIENCE_MS = 5_000;
 const NO_LIMIT = 2 ** 30;
 /** Probability that a call switches to a different member. */
 const MOVE_CHANCE = 0.02;
+/** Probability that a serializable read reaches another member unnoticed, as behind a proxy. */
+const STRAY_CHANCE = 0.3;
 
 const REFUSED: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'the member is down' };
 const LOST_READ: Failure = { ok: false, code: 'timeout', outcome: 'rejected', message: 'the member was lost' };
@@ -44,6 +46,8 @@ type Answer<Value> = (result: Result<Value>) => void;
 export interface DoorConnectionOwner {
   /** Name of the process. */
   readonly name: string;
+  /** See Crew.readsLocally. */
+  readonly readsLocally: boolean;
   /** Called whenever a response or watch event arrives. */
   woken(): void;
   /** Returns a number that identifies one write and is unique across all processes. */
@@ -88,7 +92,17 @@ export class DoorConnection
     );
   }
 
-  read(_consistency: unknown, done: Answer<undefined>): void {
+  read(consistency: unknown, done: Answer<undefined>): void {
+    if (consistency === 'serializable' && this.#owner.readsLocally) {
+      const { replica } = this.#random.chance(STRAY_CHANCE) ? this.#random.pick(this.#world.members) : this.#choose();
+      // The read gets an event of its own, because its caller uses store() only in a later promise callback.
+      this.#world.schedule.after(0, () => {
+        this.#read = replica ?? this.#read;
+        done(replica === undefined ? REFUSED : { ok: true, value: undefined });
+        this.#owner.woken();
+      });
+      return;
+    }
     this.#ask(
       () => 'read',
       LOST_READ,

@@ -60,6 +60,8 @@ export interface FaultPace {
 export interface Crew {
   readonly processes: number;
   readonly program: Program;
+  /** Whether a serializable read takes a member's state as it is. Default: false, for recipes that expect their watch's member. */
+  readonly readsLocally?: boolean;
   /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
   onFault?(store: Store, forMs: number): void;
   /** Checks the run's result, given the store's final state. Throws a Violation if the result is wrong. */
@@ -86,6 +88,7 @@ export class Processes implements Guests {
   readonly #setting: ProgramEnvironment;
   readonly #running = new Set<TestStore>();
   readonly #network: { readonly delayMs: number; readonly losses: number };
+  readonly #readsLocally: boolean = false;
   #started = 0;
   #writes = 0;
   #problem: { readonly error: unknown } | undefined;
@@ -116,6 +119,7 @@ export class Processes implements Guests {
       follow: (listener) => followCommits(world, listener),
     };
     this.#crew = makeCrew(this.#setting);
+    this.#readsLocally = this.#crew.readsLocally === true;
   }
 
   begin(): void {
@@ -148,6 +152,7 @@ export class Processes implements Guests {
     // The cast is safe: a store uses only the parts of MemberDoor that Connection implements.
     const door = new DoorConnection(this.#world, random, {
       name: `process-${this.#started + 1}`,
+      readsLocally: this.#readsLocally,
       woken: wake,
       nextNumber: () => (this.#writes += 1),
       counts: this.counts,

@@ -3,7 +3,8 @@
  *
  * Each run that writes also puts a receipt, whose revision shows whether and when the run was committed, even if its response was lost.
  * The judge replays the committed runs one by one in that order. Each must read what it read in the cluster, and the last state must be the
- * store's. A read without a guard may be outdated at the commit, but must agree with the run's other reads on one state.
+ * store's. A read without a guard may be outdated at the commit, but must agree with the run's other reads on one state. That
+ * state includes every commit that was acknowledged before the call, although later reads may reach a member that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import { muteSlips } from '@quorate/api/recipes/transact/slips';
@@ -32,6 +33,8 @@ type Step =
 interface Call {
   readonly steps: readonly Step[];
   readonly isReadOnly: boolean;
+  /** The ids of the calls that had returned before this one began. */
+  readonly earlier: readonly number[];
   /** The reads of each run of the function. */
   readonly runs: string[];
   /** The runs whose results the caller has got. There are several if it has repeated the call with `once`. */
@@ -46,14 +49,17 @@ export function transact(setting: ProgramEnvironment): Crew {
     const id = calls.length;
     const steps = Array.from({ length: 1 + below(5) }, (_, at) => drawStep(below, `${id}.${at}`));
     const isReadOnly = steps.every(({ kind }) => kind === 'get' || kind === 'range');
-    const call: Call = { steps, isReadOnly, runs: [], returned: [] };
+    const earlier = calls.flatMap(({ returned }, at) => (returned.length > 0 ? [at] : []));
+    const call: Call = { steps, isReadOnly, earlier, runs: [], returned: [] };
     calls.push(call);
     const work = async (tx: Tx): Promise<number> => {
-      // Only updates are awaited one by one, so first reads are concurrent, and a read must not see a later write.
+      // Most steps are not awaited one by one, so first reads are concurrent, and a read must not see a later write.
       const reads: Promise<string>[] = [];
       for (const step of steps) {
         reads.push(perform(store, tx, step));
-        if (step.kind === 'update') await Promise.all(reads);
+        if (step.kind === 'update' || below(3) === 0) await Promise.all(reads);
+        // A read that begins during another has a request of its own.
+        else if (below(2) === 0) await Promise.race([Promise.all(reads), setting.sleep(store, below(20))]);
       }
       const run = call.runs.push((await Promise.all(reads)).join(SEPARATOR)) - 1;
       await setting.sleep(store, below(20));
@@ -65,6 +71,7 @@ export function transact(setting: ProgramEnvironment): Crew {
   };
   return {
     processes: 3,
+    readsLocally: true,
     program: async (store) => {
       // Random steps make the slips that transact() warns of.
       muteSlips(store);
@@ -164,8 +171,9 @@ function judge(calls: readonly Call[], state: StoreState): void {
     const isKept = call.isReadOnly || call.returned.every((run) => run === committed.get(id));
     require(isKept, RULE, () => `call ${id} has returned the result of a run that was not committed`);
     // A run that commits nothing must still have seen one state.
-    const possible = new Set(states.map((one) => readsOf(new Map(one), call)));
+    const oldest = [...committed.keys()].findLastIndex((one) => call.earlier.includes(one)) + 1;
+    const possible = new Set(states.slice(oldest).map((one) => readsOf(new Map(one), call)));
     for (const reads of call.runs)
-      require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state gives`);
+      require(possible.has(reads), RULE, () => `call ${id} has read ${reads}, which no state since its start gives`);
   }
 }
