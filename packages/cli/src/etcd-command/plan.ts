@@ -89,19 +89,7 @@ export function planServer(
   const cluster = readCluster(reader, name, urls.advertisedPeers, hasData(dir));
   const times = readTimes(reader);
   const tls = readTls(reader, urls);
-  const member: EtcdOptions['member'] = {
-    clientUrls: urls.advertisedClients.map(({ text }) => text),
-    cluster,
-    forceNewCluster: reader.boolean('force-new-cluster'),
-    learnersMax: reader.number(values.has('max-learners') ? 'max-learners' : 'experimental-max-learners'),
-    quotaBytes: reader.number('quota-backend-bytes'),
-    ...readRetention(reader),
-  };
-  if (member.forceNewCluster === true) {
-    reader.warnings.push(
-      '--force-new-cluster: all other members are removed for good; remove the flag before the next start',
-    );
-  }
+  const member = { clientUrls: urls.advertisedClients.map(({ text }) => text), cluster, ...readMember(reader) };
   const limits = readLimits(reader);
   // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the store.
   const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
@@ -149,6 +137,23 @@ export function planServer(
     member,
   };
   return { ok: true, config, etcdOptions, warnings, doubt: reader.doubt };
+}
+
+function readMember(reader: EtcdFlagReader): EtcdOptions['member'] {
+  const member: EtcdOptions['member'] = {
+    forceNewCluster: reader.boolean('force-new-cluster'),
+    learnersMax: reader.number(
+      reader.given('max-learners') === undefined ? 'experimental-max-learners' : 'max-learners',
+    ),
+    quotaBytes: reader.number('quota-backend-bytes'),
+    ...readRetention(reader),
+  };
+  if (member.forceNewCluster === true) {
+    reader.warnings.push(
+      '--force-new-cluster: all other members are removed for good; remove the flag before the next start',
+    );
+  }
+  return member;
 }
 
 function readLogging(reader: EtcdFlagReader): Pick<Config, 'logLevel' | 'logFormat'> {
