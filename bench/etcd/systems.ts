@@ -17,8 +17,12 @@ const QUORATE_ETCD = path.join('packages', 'server', 'dist', 'programs', 'quorat
  * Path of Quorate's unbundled server program. Profiling uses this program, because a bundle would hide which package each function is from.
  */
 const QUORATE_ETCD_MODULES = path.join('packages', 'cli', 'dist', 'src', 'etcd-bin.js');
-/** The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. */
-export const ETCD: string = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks', 'etcd');
+const NAMED_ETCD = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks', 'etcd');
+/**
+ * The etcd program: the one that the variable ETCD names, or else the one that requireTools() builds. A path is absolute, because members
+ * run in their own directory. A bare name is looked up in PATH.
+ */
+export const ETCD: string = NAMED_ETCD.includes(path.sep) ? path.resolve(NAMED_ETCD) : NAMED_ETCD;
 /** etcd's default, in place of the low cost that the tests use. */
 const DEFAULT_BCRYPT_COST = '10';
 const MEMBERS = 3;
@@ -177,10 +181,8 @@ export class System {
       preload === undefined
         ? [path.join(clone, QUORATE_ETCD)]
         : ['--import', preload, path.join(clone, QUORATE_ETCD_MODULES)];
-    // The members run in their own directory. A bare name is looked up in PATH.
-    const etcd = ETCD.includes(path.sep) ? path.resolve(ETCD) : ETCD;
     const servers = await EtcdServers.create({
-      command: name === 'etcd' ? [etcd] : [process.execPath, ...quorate],
+      command: name === 'etcd' ? [ETCD] : [process.execPath, ...quorate],
       members: size,
       scheme,
       peerScheme: scheme,
