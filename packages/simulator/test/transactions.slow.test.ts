@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { runRecipe } from '../src/recipes/run.js';
 
 test('transactions are serializable', async () => {
-  for (const seed of [2, 3, 9]) {
+  for (const seed of [2, 3, 4, 9, 10]) {
     const { failure } = await runRecipe('transact', { seed });
     assert.equal(failure?.stack, undefined, `quorate simulate --recipe transact --seed ${seed}`);
   }

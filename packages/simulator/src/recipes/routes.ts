@@ -50,7 +50,15 @@ interface Stay {
 }
 
 export function runRoutes(options: RunOptions): Promise<RunResult> {
-  return runWithGuests(options, recipeScenarioOf(options.seed, 'transact'), (world) => new Writers(world));
+  // A queue's cluster changes its leader often. Its partitions here last long enough for a write to stall.
+  const drawn = recipeScenarioOf(options.seed, 'queue');
+  const scenario = {
+    ...drawn,
+    faults: { ...drawn.faults, partition: 6 },
+    faultIntervalMs: 1_000,
+    faultDurationMs: 2_000,
+  };
+  return runWithGuests(options, scenario, (world) => new Writers(world));
 }
 
 class Writers implements Guests {
