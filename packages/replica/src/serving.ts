@@ -15,7 +15,7 @@ export { keyOf, rangeEndOf, safeInteger } from './embedded/requests.js';
 export { TestProcess } from './embedded/test-process.js';
 export { type TestWorld, testWorld } from './embedded/test-world.js';
 export { faultsTo } from './member/door.js';
-export { openError, settler } from './member/interface/member-errors.js';
+export { openError, settler, toError } from './member/interface/member-errors.js';
 export { storeError } from './member/key-value.js';
 export { clusterThrough } from './member/member-cluster.js';
 export { ownerDoor, ownStoreOf } from './member/owner-door.js';

@@ -8,8 +8,6 @@
 import { appendFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
-import { TEXT_MAX } from './audit-about.js';
-import { basicOf, type Callers, type PresentedCredentials, textOf } from './callers.js';
 import { RefusalBudget } from './refusal-budget.js';
 
 export interface AuditEntry {
@@ -81,23 +79,6 @@ async function append(path: string, bytes: Buffer): Promise<void> {
 
 /** Writes a batch of lines. */
 type Append = (bytes: Buffer) => Promise<void>;
-
-type Who = Pick<AuditEntry, 'user' | 'claimedUser'>;
-
-/**
- * Identifies a caller before the call runs, because the call may invalidate the caller's credentials. The returned function gives the audit
- * fields. It identifies an unknown caller again, whose password may have been verified meanwhile, and remembers the first user it finds.
- */
-export function whoOf(callers: Callers | undefined, credentials: PresentedCredentials): () => Who {
-  let caller = callers?.identify(credentials);
-  return () => {
-    if (typeof caller !== 'object') caller = callers?.identify(credentials);
-    if (caller !== 'unchecked') return { user: typeof caller === 'object' ? textOf(caller.user) : undefined };
-    const name = basicOf(credentials.authorization ?? '')?.name ?? '';
-    // Do not log an unknown user name: it may be a password or token sent in the wrong field.
-    return { user: undefined, claimedUser: callers?.hasUser(name) ? name.slice(0, TEXT_MAX) : undefined };
-  };
-}
 
 /**
  * Reopens the file for each batch of lines. This allows log rotation at any time, and lets logging resume once a full disk has space

@@ -31,8 +31,15 @@ export const NO_RIGHTS: StoreRights = { auth: NO_AUTH, refusalOf: () => undefine
 /** The credentials that a client presented. */
 export interface PresentedCredentials {
   /** The `Authorization` header. It holds a bare token, a `Bearer` token, or `Basic` credentials (name and password). */
-  readonly authorization: string | undefined;
-  readonly certificateName: string | undefined;
+  readonly authorization?: string | undefined;
+  /** Common name of the client certificate, if certificate authentication is enabled. */
+  readonly certificateName?: string | undefined;
+}
+
+export interface Requester extends PresentedCredentials {
+  /** host:port of the client. */
+  readonly address?: string | undefined;
+  readonly isCancelled?: boolean;
 }
 
 /** The verdict on a request's password. `limited` means that the password is right, and its user has sent too many requests. */

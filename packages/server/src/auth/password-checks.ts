@@ -16,7 +16,8 @@ import { TokenMap } from './token-map.js';
 
 /** A failed login. `refused` means that the user is unknown or the password is wrong. */
 export type RefusedLogin =
-  | { readonly outcome: 'refused' | 'disabled' }
+  | { readonly outcome: 'refused' }
+  | { readonly outcome: 'disabled' }
   | { readonly outcome: 'wait'; readonly waitMs: number };
 export type PasswordVerdict = { readonly outcome: 'ok' } | RefusedLogin;
 

@@ -5,7 +5,8 @@
 
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import type { Cluster, Kv, ServedDoor, UserDoor } from '@quorate/replica';
-import { directDoor, type Limits, type Member } from '@quorate/replica';
+import { directDoor, kvThrough, type Limits, type Member } from '@quorate/replica';
+import { clusterThrough } from '@quorate/replica/serving';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
@@ -14,8 +15,8 @@ import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
 import type { Traffic } from '../traffic/traffic.js';
 import { Admission } from './admission.js';
-import { type AuditNote, audited, noting } from './audited.js';
-import { authorizationOf, CallerGate, type Handlers } from './caller-gate.js';
+import { type AuditNote, CLUSTER_CHANGES, intercepted, KV_CHANGES } from './audited.js';
+import { CallerGate, type Handlers } from './caller-gate.js';
 import { acceptsJson, ClusterRoutes } from './cluster-calls.js';
 import { HealthChecks } from './health.js';
 import { KeyCalls } from './key-calls.js';
@@ -76,11 +77,9 @@ export class HttpApi implements RequestHandler {
   readonly #onFault: (error: unknown) => void;
   #member: Member | undefined;
   #reports: ServedDoor['reports'];
-  /** The handlers that act as the member's owner. */
-  #own: Handlers | undefined;
   #phase: StartPhase = 'starting';
   #newcomer: Newcomer | undefined;
-  #gate: CallerGate | undefined;
+  readonly #gate: CallerGate;
   #stopping = false;
 
   /** If no member is given, routes that need the member return 503 until attach() is called. */
@@ -88,6 +87,7 @@ export class HttpApi implements RequestHandler {
     this.#options = options;
     this.#onFault = options.onFault ?? (() => {});
     this.admission = options.admission ?? new Admission();
+    this.#gate = new CallerGate(options, this.admission);
     if (member !== undefined) this.attach(member);
   }
 
@@ -105,7 +105,7 @@ export class HttpApi implements RequestHandler {
    */
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
-    const { callers, limits, traffic } = this.#options;
+    const { limits, traffic } = this.#options;
     const door = directDoor(member.door) as ServedDoor;
     const { reports } = door;
     this.#reports = reports;
@@ -120,16 +120,13 @@ export class HttpApi implements RequestHandler {
     const handlersOver = (kv: Kv, cluster: Cluster, through: ServedDoor, noted?: AuditNote): Handlers => ({
       keys: new KeyCalls(kv, through, limits, this.#onFault),
       cluster: new ClusterRoutes({ kv, cluster, mayMonitor: () => mayMonitor(through) }, this.#onFault, founders),
-      rotateTokenKey: () => {
-        noted?.({});
-        return rotateTokenKey(through);
-      },
-      noting: (note) => handlersOver(...noting(kv, cluster, note), through, note),
+      rotateTokenKey: () => noted?.({}, () => rotateTokenKey(through)) ?? rotateTokenKey(through),
+      noting: (note) =>
+        handlersOver(intercepted(kv, KV_CHANGES, note), intercepted(cluster, CLUSTER_CHANGES, note), through, note),
     });
-    const own = handlersOver(member.kv, member.cluster, door);
-    this.#own = own;
-    this.#gate =
-      callers && new CallerGate({ callers, member, door, admission: this.admission, forMembers: own, handlersOver });
+    this.#gate.attach(door, handlersOver(member.kv, member.cluster, door), (through) =>
+      handlersOver(kvThrough(through, member.kv), clusterThrough(member.cluster, through), through),
+    );
   }
 
   /** Marks this server as not belonging to a cluster yet. The API reports that state to other members. */
@@ -169,40 +166,9 @@ export class HttpApi implements RequestHandler {
   }
 
   #handle(request: HttpRequest): Answer {
-    const { audit, callers, requestLimits } = this.#options;
-    const refusal = requestLimits?.isOff === false ? this.#limit(request, requestLimits) : undefined;
-    if (refusal !== undefined) return refusal;
-    if (audit === undefined || audit.isOff === true) return this.#serve(request);
-    return audited(audit, callers, request, (note) => this.#serve(request, note));
-  }
-
-  /**
-   * Applies the rate limits. Health probes and requests from other members are exempt, because an overloaded server must still answer
-   * them.
-   */
-  #limit(request: HttpRequest, limits: RequestLimits): HttpResponse | undefined {
-    const { path, peer, headers } = request;
-    const isJoin = path.startsWith('/register-follower');
-    const isLimited = isJoin || path.startsWith(KEY_PATH) || path.startsWith('/cluster/');
-    if (!isLimited || this.admission.isProven(request)) return undefined;
-    const credentials = { authorization: authorizationOf(headers), certificateName: peer?.certificateName };
-    const waitMs = limits.refuseFor(credentials, peer?.address ?? '');
-    if (waitMs === undefined) return undefined;
-    const refusal = answers.tooMany(waitMs);
-    // A joining member reads the reason from an error in JSON.
-    return isJoin && acceptsJson(request)
-      ? { ...refusal, ...answers.jsonError(429, 'busy', 'too many requests') }
-      : refusal;
-  }
-
-  #serve(request: HttpRequest, note?: AuditNote): Answer {
-    const target = request.path;
-    const mark = target.indexOf('?');
-    const path = mark === -1 ? target : target.slice(0, mark);
-    const query = mark === -1 ? '' : target.slice(mark + 1);
-    const route = (handlers: Handlers | undefined): Answer =>
-      this.#route(request, path, query, note === undefined ? handlers : handlers?.noting(note));
-    return this.#gate === undefined ? route(this.#own) : this.#gate.authorize(request, path, route);
+    const path = pathOf(request.path);
+    const query = request.path.slice(path.length + 1);
+    return this.#gate.admit(request, path, (handlers) => this.#route(request, path, query, handlers));
   }
 
   #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): Answer {

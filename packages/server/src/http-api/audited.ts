@@ -6,21 +6,21 @@
  */
 import type { Cluster, Kv } from '@quorate/replica';
 import { RareReports } from '@quorate/replica/machine';
-import { type Audit, whoOf } from '../auth/audit.js';
+import type { Audit } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
-import type { Callers } from '../auth/callers.js';
+import { auditTrail, whoOf } from '../auth/audit-trail.js';
+import type { Callers, Requester } from '../auth/callers.js';
 import type { ForeignListener } from '../listen/early-responses.js';
 import { Peer } from '../listen/peer.js';
 import { later } from '../listen/responses.js';
-import type { HttpRequest, HttpResponse } from '../listen/types.js';
-import { authorizationOf } from './caller-gate.js';
+import type { HttpResponse } from '../listen/types.js';
 import { decodeKeySegment } from './key-path.js';
 
 const KEYS = '/key/';
 const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
-/** Receives the arguments of a change that a handler asks of the member. */
-export type AuditNote = (change: object) => void;
+/** Receives the arguments of a change that a handler asks of the member, and makes the change. */
+export type AuditNote = <Value>(change: object, make: () => Promise<Value>) => Promise<Value>;
 
 /** For each method that makes a change, a function that describes the change. Reads are undefined. */
 type Descriptions<Api> = {
@@ -32,7 +32,7 @@ type Descriptions<Api> = {
 const ofKey = (key: string | Uint8Array): object => ({ key: Buffer.from(key) });
 const ofMember = (ID?: number): object => ({ ID: BigInt(ID ?? 0) });
 
-const KV: Descriptions<Kv> = {
+export const KV_CHANGES: Descriptions<Kv> = {
   get: undefined,
   range: undefined,
   put: ofKey,
@@ -55,66 +55,67 @@ export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
   check: () => ({}),
 };
 
-/** Returns the same APIs, which also pass each change to `note` before they make it. */
-export function noting(kv: Kv, cluster: Cluster, note: AuditNote): readonly [Kv, Cluster] {
-  const wrap = <Api extends object>(api: Api, descriptions: Descriptions<Api>): Api => {
-    type Method = (...given: readonly unknown[]) => object;
-    const methods = Object.entries(descriptions as Record<string, Method | undefined>).map(([name, describe]) => [
-      name,
-      (...given: readonly unknown[]) => {
-        if (describe !== undefined) note(describe(...given));
-        return (api[name as keyof Api] as Method | undefined)?.(...given);
-      },
-    ]);
-    return Object.fromEntries(methods) as Api;
-  };
-  return [wrap(kv, KV), wrap(cluster as Required<Cluster>, CLUSTER_CHANGES)];
+/** Returns the same API, which leaves each change to `around`. */
+export function intercepted<Api extends object>(
+  api: Api,
+  descriptions: Descriptions<Required<Api>>,
+  around: AuditNote,
+): Api {
+  type Methods<Value> = Record<string, ((...given: readonly unknown[]) => Value) | undefined>;
+  const methods = Object.entries(descriptions as Methods<object>).map(([name, describe]) => {
+    const call = (api as Methods<Promise<unknown>>)[name]?.bind(api);
+    if (call === undefined || describe === undefined) return [name, call];
+    return [name, (...given: readonly unknown[]) => around(describe(...given), () => call(...given))];
+  });
+  return Object.fromEntries(methods) as Api;
 }
 
-/** Serves a request, and records it. `serve` must use handlers whose APIs come from noting(). */
-export async function audited(
+export interface AuditedRequest {
+  /** The handlers' APIs must be intercepted() with this function. */
+  readonly note: AuditNote;
+  /** Records the request when it has its response. */
+  finish(answer: Promise<HttpResponse> | HttpResponse): Promise<HttpResponse>;
+}
+
+export function audited(
   audit: Audit,
   callers: Callers | undefined,
-  request: HttpRequest,
-  serve: (note: AuditNote) => Promise<HttpResponse> | HttpResponse,
-): Promise<HttpResponse> {
-  const { method, peer, headers } = request;
-  const who = whoOf(callers, { authorization: authorizationOf(headers), certificateName: peer?.certificateName });
+  sender: Requester,
+  method: string,
+  path: string,
+): AuditedRequest {
+  const who = whoOf(callers, sender);
   let change: object | undefined;
   const record = (status: number): void => {
-    const [path = ''] = request.path.split('?', 1);
     // A refused join has status 500 unless the caller accepts JSON.
     const isDenied = DENIED.has(status) || (change === undefined && path === '/register-follower' && status === 500);
     if (change === undefined && !isDenied) return;
     const key = path.startsWith(KEYS) ? decodeKeySegment(path.slice(KEYS.length)) : undefined;
-    const fields = fieldsOf(change ?? (key && ofKey(key)));
-    audit.record(
-      {
-        ...who(),
-        address: peer?.address ?? '',
-        call: `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX),
-        about: isDenied ? brieflyAbout(fields) : aboutOf(fields),
-        outcome: status < 300 ? 'ok' : `HTTP ${status}`,
-      },
-      isDenied,
-    );
+    const about = (isDenied ? brieflyAbout : aboutOf)(fieldsOf(change ?? (key && ofKey(key))));
+    const call = `${method} ${key === undefined ? path : '/key'}`.slice(0, TEXT_MAX);
+    auditTrail(audit, call, sender, who).record(status < 300 ? 'ok' : `HTTP ${status}`, { about }, isDenied);
   };
-  let response: HttpResponse | undefined;
-  try {
-    response = await serve((noted) => {
-      change = noted;
+  const note: AuditNote = (noted, make) => {
+    change = noted;
+    return make();
+  };
+  const finish: AuditedRequest['finish'] = async (answer) => {
+    let response: HttpResponse | undefined;
+    try {
+      response = await answer;
+    } finally {
+      record(response?.status ?? 500);
+    }
+    const build = response.later;
+    if (build === undefined || change !== undefined) return response;
+    // A read may lose its permission while it waits for room.
+    return later(() => {
+      const built = build();
+      record(built.status);
+      return built;
     });
-  } finally {
-    record(response?.status ?? 500);
-  }
-  const build = response.later;
-  if (build === undefined || change !== undefined) return response;
-  // A read may lose its permission while it waits for room.
-  return later(() => {
-    const built = build();
-    record(built.status);
-    return built;
-  });
+  };
+  return { note, finish };
 }
 
 /**

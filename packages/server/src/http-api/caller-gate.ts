@@ -1,24 +1,22 @@
-/**
- * Judges the callers of the HTTP API, the anonymous one too. Callers are identified by `Authorization: Bearer TOKEN` or `Basic`, or by the
- * name in a client certificate. docs/operating/users.md lists the permissions.
- */
-import {
-  type Cluster,
-  type Kv,
-  kvThrough,
-  type Member,
-  type Result,
-  type ServedDoor,
-  type UserDoor,
-} from '@quorate/replica';
+/** Presents the requests of the HTTP API to admit(). docs/operating/users.md lists the permissions. */
+import type { ServedDoor, UserDoor } from '@quorate/replica';
 import { PasswordsBusyError } from '@quorate/replica/machine';
-import { type ClientGate, clusterThrough } from '@quorate/replica/serving';
+import type { AuthErrorCode } from '@quorate/store';
+import {
+  type AdmissionRefusal,
+  type ArrivedRequest,
+  admit,
+  proceed,
+  type ServerGuards,
+  type WayIn,
+} from '../auth/admit.js';
 import { ByCaller } from '../auth/by-caller.js';
 import type { Callers } from '../auth/callers.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse } from '../listen/types.js';
 import type { Admission } from './admission.js';
-import type { ClusterRoutes } from './cluster-calls.js';
+import { type AuditedRequest, type AuditNote, audited } from './audited.js';
+import { acceptsJson, type ClusterRoutes } from './cluster-calls.js';
 import type { KeyCalls } from './key-calls.js';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
@@ -30,6 +28,14 @@ type Need = 'open' | 'keys' | 'user' | 'monitor' | 'root';
 
 const USER = { kind: 'user' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
+/** The denials that a login may overcome. */
+const LOGIN_REASONS: Readonly<Record<string, string>> = {
+  invalid: 'invalid auth token',
+  unchecked: 'authentication failed, invalid user ID or password',
+  'user-empty': 'user name is empty',
+  'auth-old': 'revision of auth store is old: log in again',
+};
+const REGISTER = '/register-follower';
 const READ_BY_USERS: ReadonlySet<string> = new Set(['/cluster/status', '/cluster/members', '/cluster/revision']);
 
 function needOf(method: string, path: string): Need {
@@ -45,113 +51,110 @@ export interface Handlers {
   readonly cluster: ClusterRoutes;
   rotateTokenKey(): Promise<HttpResponse>;
   /** Returns the same handlers for one audited request. They pass each change to `note`. */
-  noting(note: (change: object) => void): Handlers;
+  noting(note: AuditNote): Handlers;
 }
 
-type Serve = (handlers: Handlers) => Answer;
-
-export interface CallerGateOptions {
-  readonly callers: Callers;
-  readonly member: Member;
-  readonly door: ServedDoor;
-  readonly admission: Admission;
-  /** The handlers for other members, which act with this member's own permissions. */
-  readonly forMembers: Handlers;
-  readonly handlersOver: (kv: Kv, cluster: Cluster, door: ServedDoor) => Handlers;
-}
+type Options = ServerGuards & { readonly callers?: Callers };
 
 export class CallerGate {
-  readonly #options: CallerGateOptions;
-  readonly #gate: ClientGate;
-  readonly #byCaller: ByCaller<Handlers & { readonly door: UserDoor }>;
+  readonly #options: Options;
+  readonly #admission: Admission;
+  /** The handlers with the member's own permissions. Undefined until the member is open. */
+  #own: Handlers | undefined;
+  /** Undefined until the member is open, and for an API without callers, whose requests all act as the member's owner. */
+  #way: WayIn<Handlers> | undefined;
 
-  constructor(options: CallerGateOptions) {
-    const { callers, member, admission, handlersOver } = options;
+  constructor(options: Options, admission: Admission) {
     this.#options = options;
-    this.#gate = callers.gateOf(options.door);
-    this.#byCaller = new ByCaller(options.door, (door) => ({
-      ...handlersOver(kvThrough(door, member.kv), clusterThrough(member.cluster, door), door),
-      door,
-    }));
-    admission.demands = () => callers.isNeeded || this.#gate.awaitsAuth;
+    this.#admission = admission;
   }
 
-  /** Returns an error response if the request is not authorized. Otherwise calls `serve` with the caller's handlers. */
-  authorize(request: HttpRequest, path: string, serve: Serve): Answer {
-    const { admission, door, forMembers } = this.#options;
-    const need = needOf(request.method, path);
-    // The join token or a member certificate grants access to the routes needed for joining.
-    const isJoin = request.method === 'POST' && (path === '/register-follower' || path === '/cluster/members');
-    if ((need === 'user' || isJoin) && admission.isProven(request)) return serve(forMembers);
-    if (need === 'open') return serve(this.#byCaller.anonymous);
-    // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
-    const mayBeMember = path === '/cluster/status' && !admission.hasProof && !door.hasLeader();
-    if (this.#gate.isOpen || mayBeMember) return this.#judge(request, need, serve);
-    return this.#judgeWhenOpen(request, need, serve);
-  }
-
-  async #judgeWhenOpen(request: HttpRequest, need: Need, serve: Serve): Promise<HttpResponse> {
-    // The load names keys and users of other members, so a member whose users may be out of date must not show it.
-    const purpose = need === 'user' ? 'status' : 'data';
-    const result = await new Promise<Result<undefined>>((resolve) => this.#gate.pass(purpose, resolve));
-    if (result.ok) return await this.#judge(request, need, serve);
-    if (need !== 'keys') return answers.jsonError(503, result.code, result.message);
-    return result.code === 'stopped' ? answers.STOPPING : answers.NO_LEADER;
-  }
-
-  #judge(request: HttpRequest, need: Need, serve: Serve, isChecked = false): Answer {
+  attach(door: ServedDoor, own: Handlers, handlersOver: (door: UserDoor) => Handlers): void {
     const { callers } = this.#options;
-    const authorization = authorizationOf(request.headers);
-    const certificateName = request.peer?.certificateName;
-    const address = request.peer?.address ?? '';
-    // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
-    const caller = callers.isNeeded
-      ? callers.identify({ authorization, certificateName }, isChecked ? undefined : address)
-      : undefined;
-    if (caller === 'invalid') return { ...refused(401, 'invalid auth token'), headers: CHALLENGE };
-    if (caller === 'unchecked') {
-      return this.#check(authorization ?? '', address, () => this.#judge(request, need, serve, true));
-    }
-    const handlers = this.#byCaller.of(caller);
-    const code = handlers.door.refusalOf(USER);
-    if (code === 'user-empty') return { ...refused(401, 'user name is empty'), headers: CHALLENGE };
-    if (code === 'auth-old') {
-      return { ...refused(401, 'revision of auth store is old: log in again'), headers: CHALLENGE };
-    }
-    if (need !== 'keys' && need !== 'open' && handlers.door.refusalOf({ kind: need }) !== undefined) {
-      return refused(403, 'permission denied');
-    }
-    if (caller !== undefined || !(authorization || certificateName)) return serve(handlers);
-    // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect, so
-    // it can be judged again under the caller's name.
-    return Promise.resolve(serve(handlers)).then((response) =>
-      response.status === 403 && callers.isNeeded ? this.#judge(request, need, serve) : response,
-    );
+    this.#own = own;
+    if (callers === undefined) return;
+    const gate = callers.gateOf(door);
+    const byCaller = new ByCaller(door, (through) => ({ ...handlersOver(through), door: through }));
+    this.#way = { callers, door, gate, handlersOf: (caller) => byCaller.of(caller) };
+    this.#admission.demands = () => callers.isNeeded || gate.awaitsAuth;
   }
 
-  async #check(authorization: string, address: string, then: () => Answer): Promise<HttpResponse> {
-    try {
-      const verdict = await this.#options.callers.check(authorization, address, true);
-      if (verdict.outcome === 'ok' || verdict.outcome === 'disabled') return await then();
-      if (verdict.outcome === 'limited') return answers.tooMany(verdict.waitMs);
-      if (verdict.outcome !== 'wait') {
-        return { ...refused(401, 'authentication failed, invalid user ID or password'), headers: CHALLENGE };
-      }
-      const seconds = Math.ceil(verdict.waitMs / 1000);
-      const message = `too many failed logins, try again in ${seconds} s`;
-      return { ...refused(429, message), headers: { 'retry-after': String(seconds) } };
-    } catch (error) {
-      if (error instanceof PasswordsBusyError)
-        return { ...refused(503, error.message), headers: { 'retry-after': '1' } };
-      throw error;
-    }
+  /** Refuses the request, or calls `route` with the caller's handlers. */
+  admit(request: HttpRequest, path: string, route: (handlers: Handlers | undefined) => Answer): Answer {
+    const { method, headers, peer } = request;
+    const way = this.#way;
+    const need = needOf(method, path);
+    const authorization = authorizationOf(headers);
+    const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
+    const isMember = this.#admission.isProven(request);
+    // The join token or a member certificate grants access to the routes needed for joining.
+    const isJoin = method === 'POST' && (path === REGISTER || path === '/cluster/members');
+    const isOwner = way === undefined || (isMember && (need === 'user' || isJoin));
+    // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
+    const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && way?.door.hasLeader() === false;
+    // Probes and other members have no limit, because an overloaded server must still answer them.
+    const isLimited = !isMember && (need !== 'open' || path.startsWith(REGISTER));
+    let line: AuditedRequest | undefined;
+    // The promise turns a handler's exception into a rejection, which gets its line too.
+    const run = (handlers: Handlers | undefined, note = line?.note): Answer =>
+      note === undefined ? route(handlers) : new Promise((resolve) => resolve(route(handlers?.noting(note))));
+    const arrival: ArrivedRequest<Handlers, HttpResponse> = {
+      sender,
+      rule: { isLimited, refusalOf },
+      request: need,
+      way: isOwner || need === 'open' ? () => run(isOwner ? this.#own : way.handlersOf(undefined)) : way,
+      // The load names keys and users of other members, so a member whose users may be out of date must not show it.
+      purpose: mayBeMember ? undefined : need === 'user' ? 'status' : 'data',
+      audit: (log) => {
+        line = audited(log, this.#options.callers, sender, method, path);
+      },
+      serve: (handlers) => {
+        if (!(authorization || sender.certificateName) || way?.callers.isNeeded) return run(handlers);
+        // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect,
+        // so it can be judged again under the caller's name.
+        return Promise.resolve(run(handlers)).then((response) =>
+          response.status === 403 && way?.callers.isNeeded ? proceed(arrival) : response,
+        );
+      },
+      refuse: (refusal) => responseTo(refusal, request, need),
+    };
+    const answer = admit(this.#options, arrival);
+    return line?.finish(answer) ?? answer;
   }
+}
+
+function refusalOf(door: UserDoor, need: Exclude<Need, 'open'>): AuthErrorCode | undefined {
+  const code = door.refusalOf(USER);
+  if (code === 'user-empty' || code === 'auth-old') return code;
+  return need === 'keys' ? undefined : door.refusalOf({ kind: need });
+}
+
+function responseTo(refusal: AdmissionRefusal, request: HttpRequest, need: Need): HttpResponse {
+  if (refusal.outcome === 'limited') {
+    // A joining member reads the reason from an error in JSON.
+    const isJoin = request.path.startsWith(REGISTER) && acceptsJson(request);
+    return { ...answers.tooMany(refusal.waitMs), ...(isJoin && answers.jsonError(429, 'busy', 'too many requests')) };
+  }
+  if (refusal.outcome === 'unavailable') {
+    if (need !== 'keys') return answers.jsonError(503, refusal.failure.code, refusal.failure.message);
+    return refusal.failure.code === 'stopped' ? answers.STOPPING : answers.NO_LEADER;
+  }
+  if (refusal.outcome === 'wait') {
+    const seconds = Math.ceil(refusal.waitMs / 1000);
+    return refused(429, `too many failed logins, try again in ${seconds} s`, { 'retry-after': String(seconds) });
+  }
+  if (refusal.outcome === 'failed') {
+    if (!(refusal.error instanceof PasswordsBusyError)) throw refusal.error;
+    return refused(503, refusal.error.message, { 'retry-after': '1' });
+  }
+  const reason = LOGIN_REASONS[refusal.outcome === 'denied' ? refusal.code : 'unchecked'];
+  return reason === undefined ? refused(403, 'permission denied') : refused(401, reason, CHALLENGE);
 }
 
 export function authorizationOf({ authorization }: HttpRequest['headers']): string | undefined {
   return typeof authorization === 'string' ? authorization : authorization?.[0];
 }
 
-function refused(status: number, message: string): HttpResponse {
-  return answers.jsonError(status, 'permission-denied', message);
+function refused(status: number, message: string, headers?: HttpResponse['headers']): HttpResponse {
+  return { ...answers.jsonError(status, 'permission-denied', message), ...(headers && { headers }) };
 }

@@ -1,17 +1,17 @@
 /**
- * Executes the page's calls on a member. Each call takes the steps of any other client's request:
+ * Executes the page's calls on a member. Each call is admitted like any other client's request, and then takes the page's own steps:
  *
- *     rate limits -> ClientGate -> identify the visitor -> read-only? -> a free slot -> the body -> its turn -> the call -> judge the visitor again
+ *     admit() -> read-only? -> a free slot -> the body -> its turn -> the call -> judge the visitor again
  */
 
 import type { IncomingMessage } from 'node:http';
-import { directDoor, type Member, type ServedDoor } from '@quorate/replica';
-import { type ClientGate, inDoubt, settler } from '@quorate/replica/serving';
+import { directDoor, type Member, type ServedDoor, type UserDoor } from '@quorate/replica';
+import { type ClientGate, inDoubt, storeError, toError } from '@quorate/replica/serving';
 import type { PageSession } from '@quorate/ui/protocol/session';
-import type { Audit } from '../auth/audit.js';
+import { admit, type ServerGuards } from '../auth/admit.js';
+import { auditTrail } from '../auth/audit-trail.js';
 import type { Callers } from '../auth/callers.js';
 import { hostOf } from '../auth/password-checks.js';
-import type { RequestLimits } from '../auth/request-limits.js';
 import type { AnyTable, PageCall } from './common/call.js';
 import { CallError, callErrorOf } from './common/errors.js';
 import { contextOf } from './guards/context.js';
@@ -36,14 +36,12 @@ export interface AccessDecision {
   readonly isOwner?: boolean;
 }
 
-export interface MemberCallsOptions {
+export interface MemberCallsOptions extends ServerGuards {
   /** Returns the member, or undefined until it is open. */
   readonly member: () => Pick<Member, 'door' | 'cluster'> | undefined;
   readonly callers: Callers;
   /** May throw a CallError to refuse the request. */
   readonly access: (incoming: IncomingMessage) => AccessDecision | Promise<AccessDecision>;
-  readonly audit?: Audit | undefined;
-  readonly requestLimits?: RequestLimits | undefined;
   readonly environment?: PageSession['environment'] | undefined;
   /** Calls besides those of every member. */
   readonly calls?: AnyTable | undefined;
@@ -55,7 +53,7 @@ interface Visit {
   readonly exchange: PageExchange;
   readonly visitor: Visitor;
   readonly access: AccessDecision;
-  readonly trail: Trail | undefined;
+  trail?: Trail;
 }
 
 export class MemberCalls {
@@ -74,42 +72,58 @@ export class MemberCalls {
   }
 
   readonly respond = async (name: string, exchange: PageExchange): Promise<void> => {
-    const { callers, audit } = this.#options;
+    const { callers } = this.#options;
     const access = await this.#options.access(exchange.incoming);
     const call = this.#calls.get(name);
     if (call === undefined)
       throw new CallError(404, 'unknown-call', `there is no call ${JSON.stringify(name.slice(0, 100))}`);
     const visitor = new Visitor(exchange.incoming, callers, access.isOwner === true);
-    const trail = audit && new Trail(audit, visitor.address, name);
-    await this.#admit({ call, exchange, visitor, access, trail }).catch((error: unknown) => exchange.fail(error));
+    const visit: Visit = { call, exchange, visitor, access };
+    await this.#admit(name, visit).catch((error: unknown) => exchange.fail(error));
     const { error } = exchange;
-    if (error !== undefined && DENIED.has(error.status) && trail?.hasRefusal === false) {
-      trail.user = visitor.user;
-      trail.record(error.message, undefined, true);
+    if (error !== undefined && DENIED.has(error.status) && visit.trail?.hasRefusal === false) {
+      visit.trail.record(error.message, undefined, true);
     }
   };
 
-  async #admit(visit: Visit): Promise<void> {
-    const { call, exchange, visitor, access } = visit;
-    const { callers, requestLimits } = this.#options;
+  async #admit(name: string, visit: Visit): Promise<void> {
+    const { call, visitor } = visit;
+    const { callers } = this.#options;
     const member = this.#options.member();
     if (member === undefined)
       throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
     const door = directDoor(member.door) as ServedDoor;
-    const waitMs = requestLimits?.refuseFor(visitor.credentials, visitor.address);
-    if (waitMs !== undefined) {
-      throw new CallError(429, 'too-many-requests', 'too many requests', { retryAfterMs: Math.ceil(waitMs) });
-    }
     const gate = callers.gateOf(door);
-    await new Promise((resolve, reject) => gate.pass(call.purpose ?? 'data', settler(resolve, reject)));
-    // A refusal is not sent at once, because this member may lack a recent user or password.
-    if (!visitor.identify(door) && visitor.hasCredentials && door.hasLeader()) await catchUp(door);
-    const isKnown = visitor.identify(door);
-    if (visit.trail !== undefined) visit.trail.user = visitor.user;
-    const run = (body: BodyParser): Promise<void> => this.#run(visit, body, { door, gate, cluster: member.cluster });
+    const serve = (): Promise<void> =>
+      this.#serve(visit, (body) => this.#run(visit, body, { door, gate, cluster: member.cluster }));
+    await admit(this.#options, {
+      sender: visitor,
+      rule: { isLimited: true, isLasting: true, ignoresCredentials: visitor.isOwner, refusalOf: lackOfLogin },
+      way: { callers, door, gate, handlersOf: (caller) => ({ door: visitor.become(caller, door) }) },
+      purpose: call.purpose ?? 'data',
+      catchesUp: () => Boolean(visitor.authorization ?? visitor.certificateName) && door.hasLeader(),
+      audit: (log) => {
+        visit.trail = new Trail(auditTrail(log, `ui/${name}`, visitor, () => ({ user: visitor.user })));
+      },
+      serve,
+      refuse: (refusal) => {
+        if (refusal.outcome === 'unavailable') throw toError(refusal.failure);
+        if (refusal.outcome === 'limited') {
+          const retryAfterMs = Math.ceil(refusal.waitMs);
+          throw new CallError(429, 'too-many-requests', 'too many requests', { retryAfterMs });
+        }
+        const code = 'code' in refusal ? refusal.code : undefined;
+        if (code === 'invalid') visitor.become(undefined, door);
+        else if (code !== 'user-empty') throw storeError({ kind: 'error', code: 'permission-denied' });
+        if (call.needs !== 'nobody') throw visitor.refusal;
+        return serve();
+      },
+    });
+  }
+
+  async #serve({ call, exchange, visitor, access }: Visit, run: (body: BodyParser) => Promise<void>): Promise<void> {
     // A call without a login takes no slot, so that strangers cannot use them up.
     if (call.needs === 'nobody') return await run(await exchange.body(OPEN_BODY_BYTES_MAX));
-    if (!isKnown) throw visitor.refusal;
     if (call.kind === 'write' && access.readOnlyReason !== undefined) {
       throw new CallError(403, 'read-only', access.readOnlyReason);
     }
@@ -180,6 +194,11 @@ export class MemberCalls {
     if (isSlow === true) return this.#lines.slow;
     return usesRecords === true && kind !== 'stream' ? this.#lines[kind] : undefined;
   }
+}
+
+/** The page asks for a login whatever is wrong with the visitor's user. */
+function lackOfLogin(door: UserDoor): 'user-empty' | undefined {
+  return door.refusalOf({ kind: 'user' }) && 'user-empty';
 }
 
 function callerOf({ user, address }: Visitor): string {

@@ -32,7 +32,7 @@ export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {
   logout: read(
     {},
     (_, { visitor, callers, trail }: SessionContext) => {
-      const { authorization } = visitor.credentials;
+      const { authorization } = visitor;
       if (visitor.user === undefined || authorization === undefined) return {};
       callers.logOut(authorization);
       trail?.record('ok');
@@ -45,7 +45,7 @@ export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {
 function sessionOf({ door, cluster, visitor, callers, isReadOnly, facts }: SessionContext): PageSession {
   const isLoginNeeded = door.refusalOf({ kind: 'user' }) !== undefined;
   const user = isLoginNeeded ? undefined : visitor.user;
-  const loginBy = visitor.credentials.authorization === undefined ? 'certificate' : 'password';
+  const loginBy = visitor.authorization === undefined ? 'certificate' : 'password';
   return {
     version: QUORATE_VERSION,
     ...facts,

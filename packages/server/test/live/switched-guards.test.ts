@@ -1,31 +1,23 @@
 /** Tests that a guard which is turned on also covers the streams that are open already. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { GRPC_CODES, SERVICES } from '@quorate/proto';
+import { guard } from '@quorate/testkit/servers/guarded-server';
+import { bytes, runEtcd, Watching } from '@quorate/testkit/servers/server';
 import type { AuditEntry } from '../../src/auth/audit.js';
-import { CALLER_DEFAULTS, Callers, NO_RIGHTS } from '../../src/auth/callers.js';
-import { type CallContext, type Duplex, stream } from '../../src/etcd/common/service.js';
-import { audited } from '../../src/etcd/guards/audited.js';
-import { switched } from '../../src/etcd/guards/switched.js';
 
-test('the audit log has the denial of a stream that is older than the log', () => {
+test('the audit log has the denial of a stream that is older than the log', async (t) => {
   const entries: AuditEntry[] = [];
-  const audit = { isOff: true, record: (entry: AuditEntry) => void entries.push(entry) };
-  let deny: (() => void) | undefined;
-  const plain = stream(SERVICES['etcdserverpb.Watch'].Watch, (duplex) => {
-    deny = () => duplex.end({ code: GRPC_CODES.PERMISSION_DENIED, refusal: 'PermissionDenied', message: 'denied' });
-  });
-  const callers = new Callers(() => NO_RIGHTS, CALLER_DEFAULTS);
-  const [served] = switched([plain], audit, (all) => audited(all, callers, audit, assert.ifError));
-  assert.ok(served?.kind === 'stream');
-  served.handler(
-    { end: () => {} } as unknown as Duplex<unknown, unknown>,
-    { metadata: () => undefined } as unknown as CallContext,
-  );
-  audit.isOff = false;
-  deny?.();
+  const auditLog = { isOff: true, record: (entry: AuditEntry) => void entries.push(entry) };
+  const server = await runEtcd(t, { auditLog });
+  const watching = new Watching(server, { token: (await guard(server)).reader });
+  watching.create({ key: bytes('mine') });
+  await watching.next();
+  auditLog.isOff = false;
+  watching.create({ key: bytes('other') });
+  const { cancelReason } = await watching.next();
+  watching.stream.cancel();
   assert.deepEqual(
-    entries.map(({ call, outcome }) => [call, outcome]),
-    [['Watch', 'denied']],
+    entries.map(({ user, call, about, outcome }) => [user, call, about, outcome]),
+    [['reader', 'Watch', { key: 'other' }, cancelReason]],
   );
 });

@@ -8,6 +8,7 @@ import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { FINAL_TRAILER, type SentTicket } from '@quorate/proto/tickets';
 import type { LongAnswer } from '@quorate/store';
+import type { Requester } from '../../auth/callers.js';
 import type { BudgetClaim } from '../../budget/claim.js';
 
 /** A gRPC status code and its message. The message must match etcd's exactly, because etcd's clients recognize errors by their text. */
@@ -33,13 +34,9 @@ export function trailersOf({ refusal, isFinal, retryAfterMs }: RpcFailure): read
 }
 
 /** Properties of a call besides its message. */
-export interface CallContext {
+export interface CallContext extends Requester {
   /** The first value of a header. `name` is in lower case. */
   metadata(name: string): string | undefined;
-  /** Common name of the client certificate, if certificate authentication is enabled. */
-  readonly certificateName?: string | undefined;
-  /** host:port of the client. */
-  readonly address?: string | undefined;
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
   /** Only gRPC carries a ticket, and only to the methods of TICKET_PATHS, which must pass it to the store. */
@@ -50,6 +47,10 @@ export interface CallContext {
   readonly isCancelled: boolean;
   /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */
   onCancel(listener: () => void): void;
+}
+
+export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | undefined {
+  return call.metadata('token') ?? call.metadata('authorization');
 }
 
 /** The response to a Range, DeleteRange or Txn call whose key-values are still to be read. A transport reads and sends them in slices. */
@@ -74,18 +75,13 @@ export interface Reply<Response> {
    * usually immediately. The callback never runs if the call ends first.
    */
   whenCapacity(then: () => void): void;
-  /**
-   * Reports that the caller is identified and that the call is about to run. If the result is false, the call must not run: the reply's
-   * owner then fails the call or starts it again.
-   */
-  mayRun?(request: unknown): boolean;
   /** Reports that a Lock or Campaign has written its key, which may be long before the response. */
   queued?(candidate: { readonly key: Uint8Array; readonly lease: bigint }, mustWait: boolean): void;
 }
 
 /** A unary call for a handler that works on encoded messages. */
 export interface DirectCall
-  extends Pick<CallContext, 'metadata' | 'certificateName' | 'address' | 'ticket'>,
+  extends Pick<CallContext, 'metadata' | 'authorization' | 'certificateName' | 'address' | 'ticket'>,
     Omit<Reply<unknown>, 'list'> {
   /** The key of a plain get, or the command of a plain put, which the handler has anyway. The log of slow requests reads the key from it. */
   subject?: string | Uint8Array | undefined;

@@ -7,23 +7,13 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from '@quorate/proto';
-import { type Audit, type AuditEntry, whoOf } from '../../auth/audit.js';
-import {
-  type AuditFields,
-  aboutOf,
-  brieflyAbout,
-  fieldsOf,
-  readsOf,
-  startOf,
-  TEXT_MAX,
-} from '../../auth/audit-about.js';
+import type { Audit, Release } from '../../auth/audit.js';
+import { type AuditFields, aboutOf, brieflyAbout, fieldsOf, readsOf, startOf } from '../../auth/audit-about.js';
+import { auditTrail, type LineDetails, whoOf } from '../../auth/audit-trail.js';
 import type { Callers } from '../../auth/callers.js';
-import { INTERNAL } from '../common/errors.js';
 import { THROTTLED, TOO_MANY } from '../common/login-failures.js';
-import type { CallContext, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
+import type { CallContext, Duplex, Reply, RpcFailure } from '../common/service.js';
 import { txnMessage } from '../common/translate.js';
-import { Reservation } from './reservation.js';
-import { authorizationOf } from './services-by-caller.js';
 
 /** Read-only methods, which are audited only when access is denied. */
 const READS: ReadonlySet<string> = new Set([
@@ -73,129 +63,89 @@ const REFUSED: ReadonlySet<number> = new Set([
   GRPC_CODES.OUT_OF_RANGE,
 ]);
 
-type Details = Pick<AuditEntry, 'about' | 'revision' | 'succeeded' | 'nestedSucceeded'>;
-type Recorder = (outcome: string, details?: Details, isRefusal?: boolean) => void;
+export interface AuditedReply extends Reply<unknown> {
+  /**
+   * Reserves capacity for the line of an admitted call, so that no write is applied without one. False means that the call has been
+   * refused. After a wait, the call must be judged again, because the member's state may have changed.
+   */
+  reserve(request: unknown): boolean | Promise<boolean>;
+  release(): void;
+}
 
 function isDenial({ code, message }: RpcFailure): boolean {
   return DENIED.has(code) || DENIED_TEXTS.has(message) || message.startsWith(THROTTLED);
 }
 
-function begin(
+/** Wraps the reply of a unary call. */
+export function auditedReply(
+  audit: Audit,
+  callers: Callers,
   name: string,
+  request: unknown,
   call: CallContext,
-  callers: Callers,
-  audit: Audit,
-): { readonly record: Recorder; readonly isAdmitted: () => boolean } {
-  const who = whoOf(callers, { authorization: authorizationOf(call), certificateName: call.certificateName });
-  return {
-    record: (outcome, { about, ...result } = {}, isRefusal = false) =>
-      audit.record(
-        {
-          ...who(),
-          address: call.address ?? '',
-          call: name,
-          about,
-          outcome: outcome.slice(0, TEXT_MAX),
-          ...result,
-        },
-        isRefusal,
-      ),
-    isAdmitted: () => !callers.isNeeded || who().user !== undefined,
+  reply: Reply<unknown>,
+): AuditedReply {
+  const who = whoOf(callers, call);
+  const trail = auditTrail(audit, name, call, who);
+  const isAdmitted = (): boolean => !callers.isNeeded || who().user !== undefined;
+  // Do not log an unknown user name: it may be a password or token sent in the wrong field.
+  const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
+  // A caller without a login gets a brief line, unless its password proves right.
+  let isWhole = isAdmitted();
+  let fields = fieldsOf(isWhole ? request : startOf(request));
+  const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
+  // The fields of a transaction are its writes.
+  const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
+  let release: Release | undefined;
+  const refuse = (): false => {
+    release?.();
+    trail.record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
+    reply.fail(TOO_MANY);
+    return false;
   };
-}
-
-export function audited(
-  served: readonly Served[],
-  callers: Callers,
-  audit: Audit,
-  onFault: (error: unknown) => void,
-): readonly Served[] {
-  return served.map((one) => {
-    if (one.kind !== 'stream') return auditedUnary(one, callers, audit, onFault);
-    const { name } = one.method;
-    return {
-      ...one,
-      handler: (duplex: Duplex<unknown, unknown>, call: CallContext) =>
-        one.handler(watched(duplex, name, audit, begin(name, call, callers, audit).record), call),
-    };
-  });
-}
-
-function auditedUnary(
-  one: Exclude<Served, { kind: 'stream' }>,
-  callers: Callers,
-  audit: Audit,
-  onFault: (error: unknown) => void,
-): Served {
-  const { name } = one.method;
   return {
-    ...one,
-    // Disable the fast path: auditing needs the decoded request.
-    direct: undefined,
-    handler: (request, call, reply) => {
-      // Do not log an unknown user name: it may be a password or token sent in the wrong field.
-      const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-      const { record, isAdmitted } = begin(name, call, callers, audit);
-      // A caller without a login gets a brief line, unless its password proves right.
-      let isWhole = isAdmitted();
-      let fields = fieldsOf(isWhole ? request : startOf(request));
-      const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
-      // The fields of a transaction are its writes.
-      const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
-      const line = new Reservation({
-        // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
-        // isAdmitted() comes first, because it also remembers the caller before the call can change that caller's password.
-        reserve: () =>
-          isAdmitted() && KEY_WRITES.has(name) && fields && audit.reserve
-            ? audit.reserve(fields, call.requestBytes)
-            : () => {},
-        call,
-        codec: one.method.request,
-        run: (message) => one.handler(message, call, recording),
-        refuse: () => {
-          record(TOO_MANY.message, { about: brieflyAbout(fields) }, true);
-          reply.fail(TOO_MANY);
-        },
-        fault: (error) => {
-          onFault(error);
-          recording.fail(INTERNAL);
-        },
+    reserve: (admitted) => {
+      if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
+      // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
+      // isAdmitted() comes first, because it also remembers the caller before the call can change that caller's password.
+      if (!isAdmitted() || !KEY_WRITES.has(name) || release !== undefined) return true;
+      const room = trail.reserve(fields, call.requestBytes);
+      if (!(room instanceof Promise)) {
+        release = room;
+        return room !== undefined || refuse();
+      }
+      // A write that waits keeps only a brief description on the heap. It comes here again when it runs.
+      [fields, isWhole] = [brieflyAbout(fields) as AuditFields | undefined, false];
+      return room.then((granted) => {
+        release = granted;
+        return (granted !== undefined && !call.isCancelled) || refuse();
       });
-      const recording: typeof reply = {
-        mayRun: (admitted) => {
-          if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
-          if (line.mayRun(admitted)) return true;
-          // A write that waits keeps only a brief description on the heap. It comes here again when it runs.
-          [fields, isWhole] = [brieflyAbout(fields) as AuditFields | undefined, false];
-          return false;
-        },
-        queued: (candidate, mustWait) => {
-          fields = { ...fields, ...fieldsOf(candidate) };
-          if (mustWait) record('waiting', { about: aboutOf(fields) });
-        },
-        ok: (message) => {
-          line.release();
-          if (!isRead()) record('ok', detailsOf(name, fields, message));
-          reply.ok(message);
-        },
-        list: (list) => {
-          line.release();
-          if (!isRead()) record('ok', detailsOf(name, fields, responseOf(list)));
-          reply.list(list);
-        },
-        fail: (failure) => {
-          line.release();
-          if (!isRead() || isDenial(failure)) {
-            const isRefusal = isDenial(failure) || REFUSED.has(failure.code) || !isAdmitted();
-            const about = isRefusal ? brieflyAbout(isDenial(failure) ? { ...fields, reads } : fields) : aboutOf(fields);
-            record(failure.message, { about: hidesName ? undefined : about }, isRefusal);
-          }
-          reply.fail(failure);
-        },
-        whenCapacity: (then) => reply.whenCapacity(then),
-      };
-      line.start(request);
     },
+    release: () => release?.(),
+    queued: (candidate, mustWait) => {
+      fields = { ...fields, ...fieldsOf(candidate) };
+      if (mustWait) trail.record('waiting', { about: aboutOf(fields) });
+    },
+    ok: (message) => {
+      release?.();
+      if (!isRead()) trail.record('ok', detailsOf(name, fields, message));
+      reply.ok(message);
+    },
+    list: (list) => {
+      release?.();
+      if (!isRead()) trail.record('ok', detailsOf(name, fields, responseOf(list)));
+      reply.list(list);
+    },
+    fail: (failure) => {
+      release?.();
+      if (!isRead() || isDenial(failure)) {
+        const isRefusal = isDenial(failure) || REFUSED.has(failure.code) || !isAdmitted();
+        const about = isRefusal ? brieflyAbout(isDenial(failure) ? { ...fields, reads } : fields) : aboutOf(fields);
+        trail.record(failure.message, { about: hidesName ? undefined : about }, isRefusal);
+      }
+      reply.fail(failure);
+    },
+    whenCapacity: (then) => reply.whenCapacity(then),
   };
 }
 
@@ -204,8 +154,8 @@ function responseOf(list: Parameters<Reply<unknown>['list']>[0]): unknown {
 }
 
 /** Describes a call that succeeded. The response tells which branches ran, and which key or id the member chose. */
-function detailsOf(name: string, fields: AuditFields | undefined, response: unknown): Details {
-  const withChosen = (chosen: unknown): Details => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
+function detailsOf(name: string, fields: AuditFields | undefined, response: unknown): LineDetails {
+  const withChosen = (chosen: unknown): LineDetails => ({ about: aboutOf({ ...fields, ...fieldsOf(chosen) }) });
   switch (name) {
     case 'Put':
     case 'DeleteRange':
@@ -232,12 +182,14 @@ function nestedOf({ responses }: TxnResponse): readonly boolean[] {
 }
 
 /** Wraps a stream so that permission errors, rejected watches and the start of a backup are written to the audit log. */
-function watched(
-  duplex: Duplex<unknown, unknown>,
-  name: string,
+export function auditedStream(
   audit: Audit,
-  report: Recorder,
+  callers: Callers,
+  name: string,
+  call: CallContext,
+  duplex: Duplex<unknown, unknown>,
 ): Duplex<unknown, unknown> {
+  const trail = auditTrail(audit, name, call, whoOf(callers, call));
   // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
   // the next request is read.
   let about: object | undefined;
@@ -249,14 +201,14 @@ function watched(
   };
   const follow = ({ watchId, created, canceled, cancelReason }: WatchResponse): void => {
     if (canceled) {
-      if (cancelReason !== '') report(cancelReason, { about: created ? about : aboutWatch(watchId) }, true);
+      if (cancelReason !== '') trail.record(cancelReason, { about: created ? about : aboutWatch(watchId) }, true);
       if (!created) watches.delete(watchId);
     } else if (created && about !== undefined) watches.set(watchId, Buffer.from(JSON.stringify(about)));
   };
   // A backup begins with its first response, because the caller's permission is checked after the request.
   let isUnreportedBackup = name === 'Snapshot';
   const sending = (): void => {
-    if (isUnreportedBackup) report('begun');
+    if (isUnreportedBackup) trail.record('begun');
     isUnreportedBackup = false;
   };
   return {
@@ -290,7 +242,7 @@ function watched(
     pause: () => duplex.pause(),
     resume: () => duplex.resume(),
     end: (failure) => {
-      if (failure !== undefined && isDenial(failure)) report(failure.message, { about }, true);
+      if (failure !== undefined && isDenial(failure)) trail.record(failure.message, { about }, true);
       duplex.end(failure);
     },
   };

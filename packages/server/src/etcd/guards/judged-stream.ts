@@ -131,6 +131,10 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
     return this.#call.metadata(name);
   }
 
+  get authorization(): string | undefined {
+    return this.#call.authorization;
+  }
+
   get certificateName(): string | undefined {
     return this.#call.certificateName;
   }

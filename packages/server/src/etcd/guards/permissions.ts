@@ -28,6 +28,8 @@ export interface Right {
   readonly answer?: (request: never) => Demand | undefined;
   /** Default: `data`. See ClientGate. */
   readonly purpose?: Purpose;
+  /** Whether a learner serves the request. By default, only voters do. */
+  readonly atLearner?: (request: never) => boolean;
 }
 
 const user = (): Demand => ({ kind: 'user' });
@@ -40,7 +42,7 @@ const ROOT: Right = { before: root };
 const ROOT_READS: Right = { before: root, answer: root };
 
 const RIGHTS: Readonly<Record<string, Right>> = {
-  '/etcdserverpb.KV/Range': OPERATIONS,
+  '/etcdserverpb.KV/Range': { atLearner: ({ serializable }: RangeRequest) => serializable },
   '/etcdserverpb.KV/RangeStream': {
     answer: ({ key, rangeEnd }: RangeRequest) => ({ kind: 'watch', key: keyOf(key), rangeEnd: rangeEndOf(rangeEnd) }),
   },
@@ -64,7 +66,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Cluster/MemberRemove': ROOT,
   '/etcdserverpb.Cluster/MemberUpdate': ROOT,
   '/etcdserverpb.Cluster/MemberPromote': ROOT,
-  '/etcdserverpb.Maintenance/Status': { before: user, purpose: 'status' },
+  '/etcdserverpb.Maintenance/Status': { before: user, purpose: 'status', atLearner: () => true },
   '/etcdserverpb.Maintenance/Alarm': {
     before: ({ action }: AlarmRequest) => ({ kind: action === 'GET' ? 'user' : 'root' }),
     answer: ({ action }: AlarmRequest) => (action === 'GET' ? user() : undefined),
@@ -72,7 +74,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.Maintenance/Defragment': ROOT,
   '/etcdserverpb.Maintenance/Hash': ROOT,
   '/etcdserverpb.Maintenance/HashKV': ROOT,
-  '/etcdserverpb.Maintenance/Snapshot': { before: backup, answer: backup, purpose: 'backup' },
+  '/etcdserverpb.Maintenance/Snapshot': { before: backup, answer: backup, purpose: 'backup', atLearner: () => true },
   '/etcdserverpb.Maintenance/MoveLeader': ROOT,
   '/etcdserverpb.Maintenance/Downgrade': ROOT,
   // Anonymous callers are allowed, but an invalid token is rejected, as in etcd.

@@ -1,35 +1,41 @@
 /**
- * Runs each call on behalf of its caller: a user identified by a token, a password or a client certificate, or the anonymous caller.
+ * Presents the calls of etcd's API to admit(), and runs each on behalf of its caller.
  *
  * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
- * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions. Every call takes the same steps, whether or not
- * this member believes that authentication is enabled:
- *
- *     ClientGate -> identify the caller -> Right.before -> the caller's service -> Right.answer
+ * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions.
  */
 import type { UserDoor } from '@quorate/replica';
-import { type ClientGate, clusterThrough } from '@quorate/replica/serving';
+import { clusterThrough, type Purpose } from '@quorate/replica/serving';
 import type { Demand } from '@quorate/store';
+import {
+  type AdmissionRefusal,
+  type AdmissionRule,
+  type ArrivedRequest,
+  admit,
+  admittedAtOnce,
+  proceed,
+  type ServerGuards,
+  type WayIn,
+} from '../../auth/admit.js';
 import { ByCaller } from '../../auth/by-caller.js';
-import type { Callers } from '../../auth/callers.js';
+import type { Callers, PresentedCredentials } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
 import { etcdFailure, INTERNAL, memberFailure, storeFailure } from '../common/errors.js';
 import { LoggedRenewals } from '../common/logged-renewals.js';
 import { loginFailure, passwordFailure, TOO_MANY } from '../common/login-failures.js';
 import type { EtcdOwner } from '../common/owner.js';
-import type { CallContext, DirectCall, Duplex, Reply, RpcFailure, Served } from '../common/service.js';
+import type { CallContext, DirectCall, Reply, RpcFailure, Served } from '../common/service.js';
 import { SortedLists } from '../common/sorted-lists.js';
+import { type AuditedReply, auditedReply, auditedStream } from './audited.js';
 import { copyOf, JudgedStream, type StreamJudge } from './judged-stream.js';
 import { type Right, rightOf } from './permissions.js';
 
 const WATCH = '/etcdserverpb.Watch/Watch';
 const INVALID_TOKEN = etcdFailure('InvalidAuthToken');
-/** The error for an HTTP Basic password that has not been verified yet. It is a copy, so that it can be told from an invalid token. */
-const UNCHECKED: RpcFailure = { ...INVALID_TOKEN };
 
 type Unary = Extract<Served, { readonly kind: 'unary' }>;
 type Stream = Extract<Served, { readonly kind: 'stream' }>;
-type Credentialed = Pick<CallContext, 'metadata' | 'certificateName'>;
+type Options = ServerGuards & { readonly onFault: (error: unknown) => void };
 
 /** One caller's service instances. `served` holds their handlers, keyed by gRPC method path. */
 interface Services {
@@ -37,35 +43,16 @@ interface Services {
   readonly served: ReadonlyMap<string, Served>;
 }
 
-/** A call that could not be admitted at once. */
-interface Waiting {
-  readonly right: Right;
-  readonly request: unknown;
-  readonly call: CallContext;
-  /** Whether the call counts against rate limits (limited.ts). */
-  readonly isLimited: boolean;
-  serve(services: Services): void;
-  fail(failure: RpcFailure): void;
-}
-
 export class ServicesByCaller {
-  readonly #owner: EtcdOwner;
-  readonly #callers: Callers;
-  readonly #gate: ClientGate;
+  readonly #options: Options;
+  readonly #way: WayIn<Services>;
   readonly #byCaller: ByCaller<Services>;
-  readonly #onFault: (error: unknown) => void;
 
   /** `make` creates one instance of every service from the given dependencies. */
-  constructor(
-    owner: EtcdOwner,
-    callers: Callers,
-    make: (owner: EtcdOwner) => readonly Served[],
-    onFault: (error: unknown) => void,
-  ) {
-    this.#owner = owner;
-    this.#callers = callers;
-    this.#onFault = onFault;
-    this.#gate = callers.gateOf(owner.door);
+  constructor(owner: EtcdOwner, callers: Callers, make: (owner: EtcdOwner) => readonly Served[], options: Options) {
+    this.#options = options;
+    const gate = callers.gateOf(owner.door);
+    this.#way = { callers, door: owner.door, gate, handlersOf: (caller) => this.#byCaller.of(caller) };
     const shared = { sortedLists: new SortedLists(), loggedRenewals: new LoggedRenewals() };
     this.#byCaller = new ByCaller(owner.door, (door) => {
       const served = make({
@@ -85,64 +72,100 @@ export class ServicesByCaller {
   methods(): readonly Served[] {
     return [...this.#byCaller.anonymous.served.values()].map((one) => {
       const right = rightOf(one.method.path);
-      return one.kind === 'unary' ? this.#unary(one, right) : this.#stream(one, right);
+      const rule: AdmissionRule = {
+        // etcd's clients give up on a watch or lease if the server rejects its stream.
+        isLimited: one.method.kind !== 'duplex',
+        isLasting: one.kind === 'stream',
+        ignoresCredentials: right.isForAnyone,
+        refusalOf: (door, request) => right.before && door.refusalOf(right.before(request as never)),
+      };
+      return one.kind === 'unary' ? this.#unary(one, right, rule) : this.#stream(one, right, rule);
     });
   }
 
-  #unary(anonymous: Unary, right: Right): Served {
-    const { path, request: codec } = anonymous.method;
+  #unary(anonymous: Unary, right: Right, rule: AdmissionRule): Served {
+    const { path, name, request: codec } = anonymous.method;
     const ownOf = (services: Services): Unary =>
       services === this.#byCaller.anonymous ? anonymous : (services.served.get(path) as Unary);
     const serve = (services: Services, request: unknown, call: CallContext, reply: Reply<unknown>): void => {
-      if (reply.mayRun?.(request) === false) return;
       const demand = right.answer?.(request as never);
       ownOf(services).handler(request, call, demand === undefined ? reply : judged(reply, services.door, demand));
     };
     const direct = (request: Uint8Array, call: DirectCall): boolean => {
-      if (!this.#gate.isOpen) return false;
-      const services = this.#servicesFor(call, call.address ?? '');
-      return 'served' in services && ownOf(services).direct?.(request, call) === true;
+      if (this.#misdirection(call, false) !== undefined) return false;
+      const services = admittedAtOnce(this.#options, this.#way, call, rule);
+      return services !== undefined && ownOf(services).direct?.(request, call) === true;
+    };
+    const arrive = (request: unknown, call: CallContext, reply: Reply<unknown>, misdirection?: RpcFailure): void => {
+      let audited: AuditedReply | undefined;
+      const fail = (failure: RpcFailure): void => (audited ?? reply).fail(failure);
+      const arrival: ArrivedRequest<Services, void> & { request: unknown } = {
+        sender: call,
+        rule,
+        request,
+        way: misdirection === undefined ? this.#way : () => fail(misdirection),
+        // A login counts as a backup only at a closed gate.
+        purpose: this.#way.gate.isOpen ? 'data' : this.#purposeOf(right, call),
+        catchesUp: always,
+        audit: (log) => {
+          audited = auditedReply(log, this.#way.callers, name, arrival.request, call, reply);
+        },
+        serve: (services) => {
+          const room = audited?.reserve(arrival.request) ?? true;
+          if (room === true) return serve(services, arrival.request, call, audited ?? reply);
+          return room === false ? undefined : room.then((has) => (has ? proceed(arrival) : undefined));
+        },
+        refuse: (refusal) => fail(failureOf(refusal)),
+      };
+      try {
+        if (this.#waits(admit(this.#options, arrival), fail)) arrival.request = copyOf(codec, request);
+      } catch (error) {
+        audited?.release();
+        throw error;
+      }
     };
     return {
       ...anonymous,
       direct: anonymous.direct && direct,
-      handler: (given, call, reply) => {
-        const services = this.#gate.isOpen ? this.#authorized(right, given, call) : undefined;
-        if (services !== undefined && 'served' in services) {
-          serve(services, given, call, reply);
-          return;
-        }
-        const request = copyOf(codec, given);
-        this.#admit({
-          right,
-          request,
-          call,
-          isLimited: true,
-          serve: (admitted) => serve(admitted, request, call, reply),
-          fail: (failure) => reply.fail(failure),
-        });
+      handler: (request, call, reply) => {
+        const misdirection = this.#misdirection(call, right.atLearner?.(request as never));
+        const services = misdirection ? undefined : admittedAtOnce(this.#options, this.#way, call, rule, request);
+        if (services === undefined) arrive(request, call, reply, misdirection);
+        else serve(services, request, call, reply);
       },
     };
   }
 
-  #stream(anonymous: Stream, right: Right): Served {
-    const { path, request: codec } = anonymous.method;
-    return {
-      ...anonymous,
-      handler: (duplex: Duplex<unknown, unknown>, call: CallContext) => {
-        const stream = new JudgedStream(duplex, call, codec);
-        const serve = ({ served, door }: Services): void =>
-          stream.begin((served.get(path) as Stream).handler, this.#judgeOf(right, door, call));
-        const fail = (failure: RpcFailure): void => {
+  #stream(anonymous: Stream, right: Right, rule: AdmissionRule): Served {
+    const { path, name, request: codec } = anonymous.method;
+    const handler: Stream['handler'] = (plain, call) => {
+      let duplex = plain;
+      let stream: JudgedStream | undefined;
+      const opened = (): JudgedStream => (stream ??= new JudgedStream(duplex, call, codec));
+      const fail = (failure: RpcFailure): void => (stream ? stream.refuse(failure) : duplex.end(failure));
+      const serve = ({ served, door }: Services): void =>
+        opened().begin((served.get(path) as Stream).handler, this.#judgeOf(right, door, call));
+      const misdirection = this.#misdirection(call, right.atLearner?.(undefined as never));
+      const admission = admit(this.#options, {
+        sender: call,
+        rule,
+        way: misdirection === undefined ? this.#way : () => fail(misdirection),
+        purpose: this.#purposeOf(right, call),
+        catchesUp: always,
+        audit: (log) => {
+          duplex = auditedStream(log, this.#way.callers, name, call, plain);
+        },
+        serve,
+        refuse: (refusal) => {
           // A watch reports an invalid token inside a watch response, which makes etcd clients log in again. They do not log in again if
           // the stream simply ends with the error.
-          if (path === WATCH && failure === INVALID_TOKEN) serve(this.#byCaller.anonymous);
-          else stream.refuse(failure);
-        };
-        this.#admit({ right, request: undefined, call, isLimited: anonymous.method.kind !== 'duplex', serve, fail });
-        stream.wait();
-      },
+          if (path === WATCH && 'code' in refusal && refusal.code === 'invalid') serve(this.#byCaller.anonymous);
+          else fail(failureOf(refusal));
+        },
+      });
+      if (this.#waits(admission, fail)) opened().wait();
     };
+    return { ...anonymous, handler };
   }
 
   /** Requests need valid credentials. Responses need only the permission, so that a running stream survives the expiry of its token. */
@@ -158,82 +181,42 @@ export class ServicesByCaller {
     };
   }
 
-  #admit(waiting: Waiting): void {
-    const { purpose = 'data' } = waiting.right;
-    const isLocalBackup = purpose === 'backup' && !this.#gate.isOpen && isLocalCaller(waiting.call.address);
-    this.#gate.pass(isLocalBackup ? 'local-backup' : purpose, (result) => {
-      if (result.ok) this.#judge(waiting, 'first');
-      else waiting.fail(memberFailure(result));
+  /** Whether a call has to wait. The transport can no longer catch the exception of such a call, so this method does. */
+  #waits(admission: unknown, fail: (failure: RpcFailure) => void): boolean {
+    if (!(admission instanceof Promise)) return false;
+    admission.catch((error: unknown) => {
+      this.#options.onFault(error);
+      fail(INTERNAL);
     });
+    return true;
   }
 
-  /** `step` says whether the member has caught up for this call, or has verified its password. */
-  #judge(waiting: Waiting, step: 'first' | 'caught-up' | 'checked'): void {
-    const { right, request, call } = waiting;
-    const services = this.#authorized(right, request, call, step === 'checked');
-    if ('served' in services) waiting.serve(services);
-    else if (services === UNCHECKED && step !== 'checked') this.#checkPassword(waiting);
-    else if (step !== 'first') waiting.fail(services);
-    else {
-      // A refusal is not sent yet, because this member may lack a recent grant or password.
-      this.#owner.door.read('linearizable', (result) => {
-        if (result.ok) this.#judge(waiting, 'caught-up');
-        else waiting.fail(memberFailure(result));
-      });
-    }
+  /** Returns the error for a call that only voters serve [E34], or that needs a leader while the member has none [E24]. */
+  #misdirection(call: Pick<CallContext, 'metadata'>, isForLearners = false): RpcFailure | undefined {
+    const { door } = this.#way;
+    if (!isForLearners && door.isLearner()) return etcdFailure('NotSupportedForLearner');
+    return call.metadata('hasleader') === 'true' && !door.hasLeader() ? etcdFailure('NoLeader') : undefined;
   }
 
-  /** Verifies the password of a call with `Authorization: Basic`. */
-  #checkPassword(waiting: Waiting): void {
-    const { call } = waiting;
-    this.#callers
-      .check(authorizationOf(call) ?? '', call.address ?? '', waiting.isLimited, () => !call.isCancelled)
-      .then(
-        (verdict) => {
-          if (verdict.outcome === 'ok') this.#judge(waiting, 'checked');
-          else if (verdict.outcome === 'limited') waiting.fail({ ...TOO_MANY, retryAfterMs: verdict.waitMs });
-          else waiting.fail(loginFailure(verdict));
-        },
-        (error: unknown) => waiting.fail(passwordFailure(error)),
-      )
-      .catch((error: unknown) => {
-        this.#onFault(error);
-        waiting.fail(INTERNAL);
-      });
-  }
-
-  /** Checks the caller's permission for the request. Returns the caller's service instances, or the error to send. */
-  #authorized(right: Right, request: unknown, call: CallContext, isChecked = false): Services | RpcFailure {
-    if (right.isForAnyone) return this.#byCaller.anonymous;
-    const services = this.#servicesFor(call, isChecked ? undefined : (call.address ?? ''));
-    if (!('served' in services) || right.before === undefined) return services;
-    return refusalOf(services.door, right.before(request as never)) ?? services;
-  }
-
-  /** Returns the service instances that belong to the caller, or an error if authentication fails. */
-  #servicesFor(call: Credentialed, address: string | undefined): Services | RpcFailure {
-    const caller = this.#callerOf(call, address);
-    if (caller === 'invalid') return INVALID_TOKEN;
-    return caller === 'unchecked' ? UNCHECKED : this.#byCaller.of(caller);
+  #purposeOf({ purpose = 'data' }: Right, call: CallContext): Purpose {
+    return purpose === 'backup' && !this.#way.gate.isOpen && isLocalCaller(call.address) ? 'local-backup' : purpose;
   }
 
   /** Checks the credentials of an open stream again. A password that has left the cache needs no check: UserDoor notices a new one. */
-  #credentialsFailure(call: Credentialed): RpcFailure | undefined {
-    return this.#callerOf(call) === 'invalid' ? INVALID_TOKEN : undefined;
-  }
-
-  #callerOf(call: Credentialed, address?: string): ReturnType<Callers['identify']> {
-    // Credentials cannot be verified while authentication is disabled, so every caller is anonymous then.
-    if (!this.#callers.isNeeded) return undefined;
-    return this.#callers.identify(
-      { authorization: authorizationOf(call), certificateName: call.certificateName },
-      address,
-    );
+  #credentialsFailure(call: PresentedCredentials): RpcFailure | undefined {
+    const { callers } = this.#way;
+    return callers.isNeeded && callers.identify(call) === 'invalid' ? INVALID_TOKEN : undefined;
   }
 }
 
-export function authorizationOf(call: Pick<CallContext, 'metadata'>): string | undefined {
-  return call.metadata('token') ?? call.metadata('authorization');
+const always = (): boolean => true;
+
+function failureOf(refusal: AdmissionRefusal): RpcFailure {
+  if (refusal.outcome === 'limited') return { ...TOO_MANY, retryAfterMs: refusal.waitMs };
+  if (refusal.outcome === 'unavailable') return memberFailure(refusal.failure);
+  if (refusal.outcome === 'failed') return passwordFailure(refusal.error);
+  if (refusal.outcome !== 'denied') return loginFailure(refusal);
+  return refusal.code === 'invalid' || refusal.code === 'unchecked' ? INVALID_TOKEN : storeFailure(refusal.code);
 }
 
 function refusalOf(door: UserDoor, demand: Demand, ifCostly?: 'denied'): RpcFailure | undefined {

@@ -5,8 +5,7 @@ import { nodePlatform } from '@quorate/replica/machine';
 import type { Phases, RequestKind } from '@quorate/replica/serving';
 import { carriesTime, PLAIN_PUT_HEAD } from '@quorate/store';
 import { NAME_BYTES_MAX, type Traffic, type TrafficSource } from '../../traffic/traffic.js';
-import type { CallContext } from '../common/service.js';
-import { authorizationOf } from '../guards/services-by-caller.js';
+import { authorizationOf, type CallContext } from '../common/service.js';
 
 const WAITING = /^(?:Lock|Campaign)$/;
 const WRITES =

@@ -17,7 +17,7 @@ import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
 import { StreamSocket } from '../../listen/stream-socket.js';
 import { JSON_TYPE } from '../../listen/types.js';
-import { type CallContext, type RpcFailure, trailersOf } from '../common/service.js';
+import { authorizationOf, type CallContext, type RpcFailure, trailersOf } from '../common/service.js';
 
 /** How long to keep draining a request after responding. Closing immediately would reset the connection and lose the response. */
 const LINGER_MS = 1000;
@@ -72,6 +72,10 @@ export class HttpCallContext implements CallContext {
       stopListening();
       this.cancel();
     });
+  }
+
+  get authorization(): string | undefined {
+    return authorizationOf(this);
   }
 
   get certificateName(): string | undefined {

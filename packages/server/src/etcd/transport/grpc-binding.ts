@@ -5,6 +5,7 @@ import { readTicket, type SentTicket, TICKET_BYTES, TICKET_ENCODING, TICKET_PATH
 import { BudgetClaim } from '../../budget/claim.js';
 import { encodingFailed } from '../common/errors.js';
 import {
+  authorizationOf,
   type CallContext,
   type DirectCall,
   type Duplex,
@@ -135,6 +136,10 @@ class GrpcContext implements CallContext {
     return this.#call.metadata.get(name);
   }
 
+  get authorization(): string | undefined {
+    return authorizationOf(this);
+  }
+
   get certificateName(): string | undefined {
     return this.#call.certificateName;
   }
@@ -226,6 +231,10 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
 
   metadata(name: string): string | undefined {
     return this.#call.metadata.get(name);
+  }
+
+  get authorization(): string | undefined {
+    return authorizationOf(this);
   }
 
   get certificateName(): string | undefined {

@@ -3,7 +3,7 @@ import { onAbort, Store, systemClock } from '@quorate/api';
 import type { Cluster, ServedDoor } from '@quorate/replica';
 import { clusterThrough, MemberBackend } from '@quorate/replica/serving';
 import type { Callers } from '../../auth/callers.js';
-import { CLUSTER_CHANGES } from '../../http-api/audited.js';
+import { CLUSTER_CHANGES, intercepted } from '../../http-api/audited.js';
 import type { PageCallContext } from '../common/call.js';
 import { invalid } from '../common/errors.js';
 import { type DoorRules, NO_WRITES, type PageDoor } from './page-door.js';
@@ -54,17 +54,8 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
 
 /** Refuses or records each change of the membership. */
 function guarded(cluster: Cluster, { mayWrite, trail }: DoorRules): Cluster {
-  type Method<Value> = (...given: readonly unknown[]) => Value;
-  const descriptions = Object.entries(CLUSTER_CHANGES as Record<string, Method<object> | undefined>);
-  const present = descriptions.filter(([name]) => cluster[name as keyof Cluster] !== undefined);
-  const methods = present.map(([name, describe]) => {
-    const call = (cluster[name as keyof Cluster] as Method<Promise<unknown>>).bind(cluster);
-    if (describe === undefined) return [name, call];
-    const change: Method<Promise<unknown>> = async (...given) => {
-      if (!mayWrite) throw NO_WRITES;
-      return await (trail?.around(describe(...given), call(...given)) ?? call(...given));
-    };
-    return [name, change];
+  return intercepted(cluster, CLUSTER_CHANGES, async (change, make) => {
+    if (!mayWrite) throw NO_WRITES;
+    return await (trail?.around(change, make()) ?? make());
   });
-  return Object.fromEntries(methods) as Cluster;
 }

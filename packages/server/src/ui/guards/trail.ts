@@ -1,35 +1,24 @@
 /** Writes one call's lines to the audit log: each change as the member executed it, and a refusal. */
 import { StoreError } from '@quorate/api';
 import type { Command, Operation, Response, TxnOperation } from '@quorate/store';
-import type { Audit, AuditEntry, Release } from '../../auth/audit.js';
-import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../../auth/audit-about.js';
+import type { Release } from '../../auth/audit.js';
+import { aboutOf, brieflyAbout, fieldsOf } from '../../auth/audit-about.js';
+import type { AuditTrail, LineDetails } from '../../auth/audit-trail.js';
 import { textOf } from '../../auth/callers.js';
 
 export class Trail {
-  /** The caller's name, once it is known. */
-  user: string | undefined;
   /** Whether a change of this call has been refused and recorded. */
   hasRefusal = false;
-  readonly #audit: Audit;
-  readonly #address: string;
-  readonly #call: string;
+  readonly #lines: AuditTrail;
 
-  constructor(audit: Audit, address: string, name: string) {
-    this.#audit = audit;
-    this.#address = address;
-    this.#call = `ui/${name}`;
+  constructor(lines: AuditTrail) {
+    this.#lines = lines;
   }
 
-  record(
-    outcome: string,
-    change?: object,
-    isRefusal = false,
-    result?: Pick<AuditEntry, 'revision' | 'succeeded'>,
-  ): void {
+  record(outcome: string, change?: object, isRefusal = false, result?: LineDetails): void {
     const about = (isRefusal ? brieflyAbout : aboutOf)(fieldsOf(change));
-    const who = { user: this.user, address: this.#address };
     this.hasRefusal ||= isRefusal;
-    this.#audit.record({ ...who, call: this.#call, about, outcome: outcome.slice(0, TEXT_MAX), ...result }, isRefusal);
+    this.#lines.record(outcome, { about, ...result }, isRefusal);
   }
 
   /** Records a change of the membership. */
@@ -46,8 +35,7 @@ export class Trail {
 
   /** Reserves room for the line of a command. Undefined means that the command must not run. */
   reserve({ operation }: Command): Release | Promise<Release | undefined> | undefined {
-    const fields = fieldsOf(described(operation));
-    return fields === undefined || this.#audit.reserve === undefined ? () => {} : this.#audit.reserve(fields, 0);
+    return this.#lines.reserve(fieldsOf(described(operation)), 0);
   }
 
   executed({ operation }: Command, response: Response): void {
