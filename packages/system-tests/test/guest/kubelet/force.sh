@@ -8,7 +8,7 @@ kubectl delete pod writer
 manual 'Force the survivor' 2
 kubectl delete pod quorate-2
 await prints '^true$' field pod/quorate-2 '.status.containerStatuses[0].started'
-prints 503 fails probe quorate-2 /readyz
+prints 'etcd_server_has_leader 0' probe quorate-2 /metrics
 
 ## The survivor is copied and forced, and the empty pods join it
 manual 'Force the survivor' 1

@@ -22,7 +22,7 @@ helm() { command helm "${@/#deploy\/helm\/quorate/${chart:-deploy/helm/quorate}}
 
 field() { kubectl get "$1" --output "jsonpath={$2}"; }
 secret() { field "secret/$1" ".data.${2/./\\.}" | base64 --decode; }
-probe() { curl -fsS --max-time 60 "http://$(field "pod/$1" .status.podIP):2379$2"; }
+probe() { curl -fsS "http://$(field "pod/$1" .status.podIP):2379$2"; }
 
 # call PATH [OPTION...]: a request as root, through the Service.
 call() {
