@@ -1,6 +1,6 @@
 /**
  * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it takes
- * room back from callers that hold more than the one who asks, or else refuses (docs/internals/decisions/0038).
+ * room back from callers that hold more than the one who asks, or else refuses (docs/internals/budget.md).
  *
  * The watches of a caller have an account of their own, because they last while its requests pass. They give way only to other watches.
  */

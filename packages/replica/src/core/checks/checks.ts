@@ -1,5 +1,5 @@
 /**
- * Compares the members' states (docs/internals/decisions/0028-members-check-each-other.md). This file is every member's part.
+ * Compares the members' states (docs/internals/member-checks.md). This file is every member's part.
  *
  *     leader         appends a check entry                                  coordinator.ts, schedule.ts
  *     every member   hashes its state at that entry, and sends the hash     state-hash.ts
