@@ -59,7 +59,7 @@ export function isInConflict(full: Full): boolean {
 export function conflictWarning(conflicting: readonly Full[], data: string): string | undefined {
   if (conflicting.length === 0) return undefined;
   const names = conflicting.map(({ name }) => name).join(' and ');
-  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/continuous-backup.md#verify`;
+  return `a check or a rehearsal has found a difference at ${names}, so ${data} may be wrong, and no later file is deleted: see docs/operating/emergencies/backup-fails.md#full-backups-that-disagree`;
 }
 
 async function examined(

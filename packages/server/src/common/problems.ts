@@ -44,7 +44,7 @@ export function givingWayProblems(
       ? []
       : {
           title: `${name} gives way to a second cluster, and serves no client`,
-          remedy: `${givesWay} (docs/operating/bootstrap.md)`,
+          remedy: `${givesWay} (docs/operating/emergencies/second-cluster.md)`,
         },
   );
 }

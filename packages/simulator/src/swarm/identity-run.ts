@@ -82,7 +82,7 @@ class IdentityRun implements Deployment {
     this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
     this.#episode = episode;
     this.#choices = this.random.stream('operators');
-    // Without the load balancer, wiped bootstrap members cannot see the later pods, which docs/operating/bootstrap.md names as a limit.
+    // Without the load balancer, wiped bootstrap members cannot see the later pods (docs/operating/emergencies/second-cluster.md).
     const isBlindFine = episode === 'absence' || episode === 'force';
     this.#settings = this.#choices.pick<Settings>([
       'chart',
