@@ -102,7 +102,7 @@ bench-jobs: build ## measure the client and the recipes beside Redis, in about 2
 	@node bench/dist/jobs/main.js $(if $(WRITE),--write)
 
 mutants: build ## plant bugs in copies of the code, check that each is still found, and write the table
-	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay docs/internals/mutants.md --write docs/internals/mutants.md
+	@node packages/simulator/dist/mutants/bin.js --jobs 2 --replay packages/simulator/mutants/results.md --write packages/simulator/mutants/results.md --totals docs/internals/mutants.md
 
 clean: ## remove what was built and installed, and the members' data
 	rm -rf node_modules .tools dist archives packages/*/dist packages/*/node_modules packages/proto/src/*/*.generated.ts tools/dist tools/site/dist tools/site/node_modules bench/dist bench/results node1 node2 node3

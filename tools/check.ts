@@ -6,7 +6,7 @@ import { layoutProblems } from './layout.js';
 import { checkLinks } from './links.js';
 
 const programs = ['packages', 'tools', 'bench'].flatMap(sources);
-const manual = filesOf('docs', '.md');
+const manual = [...filesOf('docs', '.md'), ...filesOf('packages/simulator/mutants', '.md')];
 const pages = [
   'README.md',
   'CHANGELOG.md',

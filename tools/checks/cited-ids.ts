@@ -10,7 +10,7 @@ const INVARIANTS = 'docs/internals/invariants.md';
 const DOCUMENTS: readonly string[] = [
   INVARIANTS,
   'docs/internals/etcd-contract.md',
-  'docs/internals/lessons-from-other-stores.md',
+  'packages/simulator/mutants/bugs.md',
 ];
 
 const DEFINITION = /^- \*\*\[([A-Z]{1,2}\d{1,3})\]\*\*/gm;

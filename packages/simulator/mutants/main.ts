@@ -20,6 +20,7 @@ const USAGE = `mutants: plants known defects in a copy of the compiled packages,
   --jobs J        number of mutants at the same time, each in its own copy (default 1)
   --replay FILE   first tries the seed or test that the table in this file names, and searches only if that misses
   --write FILE    writes the table into this file, between its two marks
+  --totals FILE   writes only the totals into this file, between the same marks
   --json          one line of JSON for each mutant instead of a table
 `;
 
@@ -34,6 +35,7 @@ const OPTIONS = {
   jobs: { type: 'string', default: '1' },
   replay: { type: 'string' },
   write: { type: 'string' },
+  totals: { type: 'string' },
   json: { type: 'boolean', default: false },
   help: { type: 'boolean', default: false },
 } as const satisfies ParseArgsConfig['options'];
@@ -49,6 +51,7 @@ interface Values {
   readonly jobs: number;
   readonly recorded: ReadonlyMap<string, Recorded>;
   readonly write: string | undefined;
+  readonly totals: string | undefined;
   readonly json: boolean;
   readonly help: boolean;
 }
@@ -71,6 +74,7 @@ export async function main(args: readonly string[]): Promise<number> {
   if (values.json) process.stderr.write(`${summary(verdicts)}\n`);
   else if (values.write === undefined) process.stdout.write(`${told}\n`);
   else writeTable(values.write, told);
+  if (values.totals !== undefined) writeTable(values.totals, `${summary(verdicts)}.`);
   return verdicts.every(isDetected) ? 0 : 1;
 }
 
@@ -121,6 +125,7 @@ function parse(args: readonly string[]): Values {
     jobs: positive('jobs', values.jobs),
     recorded: values.replay === undefined ? new Map() : readTable(values.replay),
     write: values.write,
+    totals: values.totals,
     json: values.json,
     help: values.help,
   };

@@ -14,7 +14,7 @@ export interface Edit {
 type BugId = `B${number}`;
 
 export interface Mutant {
-  /** The bug's id in docs/internals/lessons-from-other-stores.md. The value `own` marks a bug that Quorate itself has had or could have. */
+  /** The bug's id in bugs.md. The value `own` marks a bug that Quorate itself has had or could have. */
   readonly bug: BugId | 'own';
   /** A short, unique name for the mutant. */
   readonly name: string;

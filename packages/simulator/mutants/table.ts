@@ -1,4 +1,4 @@
-/** Reads and writes the results as the table in docs/internals/mutants.md. */
+/** Reads and writes the results as the table in results.md. */
 import { readFileSync, writeFileSync } from 'node:fs';
 import type { Hunt } from './hunt.js';
 import type { Inexpressible, Mutant } from './mutant.js';
@@ -87,7 +87,7 @@ function row(number: number, verdict: Verdict): string {
 }
 
 function linkTo(bug: string): string {
-  return `[${bug}](lessons-from-other-stores.md#${bug.toLowerCase()})`;
+  return `[${bug}](bugs.md#${bug.toLowerCase()})`;
 }
 
 /** Returns the source files that the mutant edits, each in the form package/folder/file. */

@@ -48,8 +48,8 @@ test('mutants have unique names, and those that the simulator cannot detect name
   }
 });
 
-test('every bug of docs/internals/lessons-from-other-stores.md has a mutant, or a reason why it has none', () => {
-  const document = readFileSync(path.join(ROOT, 'docs', 'internals', 'lessons-from-other-stores.md'), 'utf8');
+test('every bug of mutants/bugs.md has a mutant, or a reason why it has none', () => {
+  const document = readFileSync(path.join(ROOT, 'packages', 'simulator', 'mutants', 'bugs.md'), 'utf8');
   const known = [...document.matchAll(/^- \*\*\[(B\d+)\]\*\*/gm)].map(([, id]) => id);
   const planted = mutants.flatMap(({ bug }) => (bug === 'own' ? [] : [bug]));
   const reasoned = withoutMutant.map(({ bug }) => bug);
