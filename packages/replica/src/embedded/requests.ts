@@ -95,7 +95,8 @@ export function putOperation(request: MessageInit<PutRequest>, newLeaseId?: Leas
   const { key, value = NOTHING, lease = NO_LEASE, prevKv = false, ignoreValue = false, ignoreLease = false } = request;
   const update = updateOf(request, newLeaseId);
   const put = { kind: 'put', key: keyOf(key), value, lease, returnPrevious: prevKv, ignoreValue, ignoreLease } as const;
-  return update === undefined ? put : { ...put, ...update };
+  // V8 takes over a microsecond to add a new property after a spread.
+  return update === undefined ? put : Object.assign(put, update);
 }
 
 export function deleteOperation({ key, rangeEnd, prevKv = false }: MessageInit<DeleteRangeRequest>): DeleteOperation {
