@@ -3,12 +3,12 @@ import assert from 'node:assert/strict';
 import type { ServerHttp2Stream } from 'node:http2';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GRPC_CODES, PutResponse, StatusResponse } from '@quorate/proto';
+import { AuthenticateResponse, GRPC_CODES, PutResponse, StatusResponse } from '@quorate/proto';
 import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import { waitUntil } from '@quorate/testkit';
 import { connect } from '../src/index.js';
 import { frameOf } from '../src/transport/framing.js';
-import { fakeServer, isProbe, succeed } from './fake-server.js';
+import { fakeServer, isProbe, refuse, succeed } from './fake-server.js';
 
 /** The members' ids. Each gives its id as the revision of a put. */
 const [HOME, LEADER] = [1, 2];
@@ -54,4 +54,33 @@ test('the home serves a write whose connection to the leader breaks', async (t) 
 
 test('the home serves a write that waits at a leader which is cut off from its peers, but answers pings', async (t) => {
   assert.equal(await servedAfter(t, (_, depose) => depose()), HOME);
+});
+
+test('a client logs in again at its home if only the leader refuses its token', async (t) => {
+  t.mock.method(Math, 'random', () => 0);
+  const logins: number[] = [];
+  const start = async (id: number): Promise<string> => {
+    const header = { clusterId: 9n, memberId: BigInt(id), revision: id, raftTerm: 1 };
+    const status = { header, leader: BigInt(LEADER), raftTerm: 1, tickets: true };
+    const serve = async (stream: ServerHttp2Stream, path: string, token: unknown): Promise<void> => {
+      if (id === HOME) await sleep(50);
+      if (stream.destroyed) return;
+      if (path.endsWith('/Authenticate'))
+        succeed(stream, frameOf(AuthenticateResponse, { token: `token${logins.push(id)}` }));
+      else if (id === LEADER && token === 'token1')
+        refuse(stream, GRPC_CODES.UNAUTHENTICATED, 'etcdserver: invalid auth token');
+      else
+        succeed(stream, isProbe(path) ? frameOf(StatusResponse, status) : frameOf(PutResponse, { header, prevKv: {} }));
+    };
+    const server = await fakeServer((stream, path, headers) => void serve(stream.resume(), path, headers['token']), {
+      takesTickets: true,
+    });
+    t.after(server.stop);
+    return server.endpoint;
+  };
+  const endpoints = [await start(HOME), await start(LEADER)];
+  const store = await connect({ endpoints, auth: { user: 'ada', password: 'password' } });
+  t.after(() => store.close());
+  await waitUntil(async () => (await store.kv.put('a', '1')).revision === LEADER, 'puts go to the leader');
+  assert.deepEqual(new Set(logins), new Set([HOME]));
 });

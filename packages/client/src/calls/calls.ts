@@ -87,10 +87,7 @@ export class Calls {
     this.user = auth?.user;
     const owner: ConnectionOwner = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
     this.#endpoints = new Endpoints(origins, owner);
-    this.router =
-      origins.length > 1
-        ? new WriteRouter(origins, owner, (one) => this.#status(one).catch(() => undefined))
-        : undefined;
+    this.router = origins.length > 1 ? new WriteRouter(origins, owner, (one) => this.#statusForRoute(one)) : undefined;
     this.#admission = new CallAdmission(settings.callsMax);
     this.#hasSeveralEndpoints = origins.length > 1;
     const logins = auth && new Logins(auth, settings.callTimeoutMs, this.closing);
@@ -388,6 +385,14 @@ export class Calls {
 
   #status(connection: Connection): Promise<StatusResponse> {
     return this.#ask(connection, STATUS, {}, this.#tokens.current, this.settings.connectTimeoutMs);
+  }
+
+  #statusForRoute(connection: Connection): Promise<StatusResponse | undefined> {
+    return this.#status(connection).catch((error: unknown) => {
+      if (error instanceof AttemptFailure)
+        this.#tokens.refresh(refusalOf(error.failure), () => this.#ready(NO_OPTIONS));
+      return undefined;
+    });
   }
 
   async #probe(connection: Connection): Promise<boolean> {

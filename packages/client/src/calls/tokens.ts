@@ -1,6 +1,10 @@
 /** Caches the auth token that all calls share, and fetches a new token when the server rejects it. */
+import { systemClock } from '@quorate/api';
 import { needsNewToken, type RefusalCode } from '@quorate/proto/refusals';
 import type { Connection } from '../transport/connection.js';
+
+/** Milliseconds over which refresh() spreads the logins, because all clients meet a new leader at once. */
+const REFRESH_SPREAD_MS = 60_000;
 
 /** An auth token, or undefined if authentication is not in use. */
 export type Token = string | undefined;
@@ -38,6 +42,20 @@ export class Tokens {
         this.#isKnown = true;
       });
     await this.#fetching;
+  }
+
+  /**
+   * Replaces, in the background, a token that only some members refuse. Use extends a token only at the member that sees it, so an old token
+   * stays valid at the client's home, and a new leader would refuse it for good.
+   */
+  refresh(error: RefusalCode, home: () => Connection | undefined): void {
+    if (this.#fetch === undefined || !needsNewToken(error)) return;
+    const refused = this.#current;
+    const logIn = (): void => {
+      const connection = home();
+      if (connection !== undefined && this.#current === refused) this.fetch(connection).catch(() => undefined);
+    };
+    systemClock.after(Math.random() * REFRESH_SPREAD_MS, logIn, true);
   }
 
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
