@@ -257,6 +257,7 @@ export class SlotIndexes {
     this.#keyCount = undefined;
     if (this.#byPrefix.size === 0) return;
     const prefix = key.slice(0, key.lastIndexOf('/') + 1);
+    // A key below `NAME/@1000ms/` belongs to another period of the limit `NAME/`.
     const plain = prefix.endsWith('ms/') ? this.kept(prefix.slice(0, prefix.lastIndexOf('@'))) : undefined;
     if (plain !== undefined) plain.hasPeriods = undefined;
     const index = this.#byPrefix.get(prefix);

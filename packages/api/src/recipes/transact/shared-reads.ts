@@ -52,6 +52,7 @@ export class SharedReads {
 
   /** The first read takes the newest revision, and reads beside it wait to learn that revision. */
   async #send(ranges: Ranges): Promise<readonly RangeFound[]> {
+    // Even without a first read, this waits for one microtask, in which the other reads join the batch.
     do await this.#firstRead;
     while (this.#firstRead !== undefined);
     if (this.#open?.ranges === ranges) this.#open = undefined;
