@@ -27,6 +27,8 @@ export class Departure {
   #isForsaken = false;
   /** The last tick at which this member was the leader. */
   #ledUntilTick = Number.NEGATIVE_INFINITY;
+  /** The last tick at which this member was not the leader. */
+  #followedUntilTick = Number.NEGATIVE_INFINITY;
 
   constructor(owner: DepartureOwner) {
     this.#owner = owner;
@@ -50,12 +52,17 @@ export class Departure {
   /** Continues the leadership transfer of a stopping member. Call this at each tick, and whenever the member may have lost leadership. */
   tick(nowTick: number): void {
     const { raft } = this.#owner;
-    if (raft.role !== 'leader') return;
+    if (raft.role !== 'leader') {
+      this.#followedUntilTick = nowTick;
+      return;
+    }
     this.#ledUntilTick = nowTick;
     if (!this.#begun || this.#isForsaken) return;
     const { transferee } = raft;
     if (transferee !== NO_MEMBER && !this.#owner.isUnreachable(transferee)) return;
-    this.#isForsaken = !this.#handOver();
+    // A new leader has no successor until a follower has had the time to acknowledge it.
+    const isNew = nowTick - this.#followedUntilTick <= 2 * this.#owner.heartbeatTicks;
+    this.#isForsaken = !this.#handOver() && !isNew;
   }
 
   /** A stopping member ignores requests to start an election. */

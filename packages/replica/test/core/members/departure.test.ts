@@ -27,6 +27,19 @@ describe('a departure', () => {
     assert.equal(leader.replica?.raft.role, 'follower');
   });
 
+  it('hands leadership over right after an election, and in an idle cluster', () => {
+    for (const ledMs of [0, 3, 20, 10 * ELECTION_MS]) {
+      const cluster = new VirtualCluster(3);
+      const [member] = cluster.followers as [VirtualMember];
+      cluster.theLeader.replica?.administer({ kind: 'transfer', target: member.id }, () => {});
+      cluster.until(() => member.replica?.raft.role === 'leader');
+      cluster.run(ledMs);
+      const departure = depart(member);
+      cluster.until(() => departure.isOver);
+      assert.equal(member.replica?.raft.role, 'follower', `after leading for ${ledMs} ms`);
+    }
+  });
+
   it('stopping all members, one after the other, does not hand leadership on in a circle', () => {
     for (const pauseMs of [0, 5, 20, 40, 150]) {
       const cluster = new VirtualCluster(3);
