@@ -154,12 +154,6 @@ export async function runServer(
   }
 }
 
-/**
- * The automatic removal of absent members (QUORATE_REMOVE_ABSENT_AFTER) keeps at least this many voters. If QUORATE_EXPECT is set, its
- * value is the minimum instead.
- */
-const KEPT_MEMBERS = 3;
-
 /** Runs a member until it stops itself or the signal is aborted. */
 async function runMember(
   config: Config,
@@ -170,7 +164,7 @@ async function runMember(
   const server = await startServer(config, modules, etcdOptions);
   const { electionTimeoutMs: electionMs, raftAdvertiseAddress: peerAddress } = config;
   if (peerAddress !== undefined) watchOver(server.member, log, { electionMs, peerAddress, access: accessOf(server) });
-  const { removeAbsentAfterMs: afterMs, expect: keep = KEPT_MEMBERS } = config;
+  const { removeAbsentAfterMs: afterMs, expect: keep } = config;
   if (afterMs !== undefined) removeAbsentMembers(server.member, log, { afterMs, keep });
   let wasReady = false;
   void server.member.ready().then(

@@ -182,7 +182,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT voters (or 3)',
+    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT voters (at least 3)',
     { etcd: 'ignored' },
   ),
   raftTimeoutMs: setting('SERVICE_RAFT_TIMEOUT', duration(1, HOUR_MS), 'longest time to join, and for one write', {

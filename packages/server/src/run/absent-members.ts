@@ -11,11 +11,13 @@ import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 
 const LOOK_EVERY_MS = 1000;
+/** Two voters need the same majority as three, so a smaller cluster gains nothing. A cluster that has grown may still expect one member. */
+const VOTERS_MIN = 3;
 
 export interface AbsenceOptions {
   readonly afterMs: number;
-  /** Minimum number of voters, and of members. */
-  readonly keep: number;
+  /** Minimum number of members, by default VOTERS_MIN. A larger number also holds for the voters. */
+  readonly keep: number | undefined;
   readonly nowMs?: () => number;
 }
 
@@ -29,6 +31,7 @@ export class AbsentMembers {
   readonly #member: Pick<Member, 'cluster' | 'metrics'>;
   readonly #log: Log;
   readonly #options: AbsenceOptions;
+  readonly #keep: number;
   readonly #nowMs: () => number;
   /** Last activity of each member, by id. Empty unless this member is the leader. */
   readonly #heard = new Map<number, Heard>();
@@ -39,6 +42,7 @@ export class AbsentMembers {
     this.#member = member;
     this.#log = log;
     this.#options = options;
+    this.#keep = options.keep ?? VOTERS_MIN;
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
   }
 
@@ -57,12 +61,12 @@ export class AbsentMembers {
       const known = this.#heard.get(id);
       if (known === undefined || known.count !== count) this.#heard.set(id, { count, atMs: nowMs });
     }
-    if (status.members.length > this.#options.keep && !this.#isRemoving) this.#removeOne(status, nowMs);
+    if (status.members.length > this.#keep && !this.#isRemoving) this.#removeOne(status, nowMs);
   }
 
   #removeOne({ id: own, members }: MemberStatus, nowMs: number): void {
-    const { afterMs, keep } = this.#options;
-    const hasSpareVoter = members.filter(({ voter }) => voter).length > keep;
+    const { afterMs } = this.#options;
+    const hasSpareVoter = members.filter(({ voter }) => voter).length > Math.max(this.#keep, VOTERS_MIN);
     const spare = members.filter(({ id, voter }) => id !== own && (hasSpareVoter || !voter));
     const absent = spare.find(({ id }) => nowMs - (this.#heard.get(id)?.atMs ?? nowMs) >= afterMs);
     if (absent === undefined) return;

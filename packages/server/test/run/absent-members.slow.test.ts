@@ -12,7 +12,7 @@ class Scene {
   readonly #absent: AbsentMembers;
   #nowMs = 0;
 
-  constructor(size: number) {
+  constructor(size: number, keep = 3) {
     this.member.members = Array.from({ length: size }, (_, index) =>
       info(index + 1, `node${index + 1}`, `${index}:1`, ''),
     );
@@ -24,7 +24,7 @@ class Scene {
       peerAcknowledgements: { ...this.#received },
     });
     const log = createLog({ level: 'silent', format: 'json', write: () => {} });
-    this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep: 3, nowMs: () => this.#nowMs });
+    this.#absent = new AbsentMembers(this.member, log, { afterMs: 60_000, keep, nowMs: () => this.#nowMs });
   }
 
   /**
@@ -56,6 +56,10 @@ test('a member that is silent for long enough is removed, and one that was heard
 test('the expected members stay, however long they are silent', async () => {
   const scene = new Scene(3);
   assert.deepEqual(await scene.pass(600, 2), [1, 2, 3]);
+});
+
+test('a cluster that has grown from one or two members keeps three voters', async () => {
+  for (const expected of [1, 2]) assert.deepEqual(await new Scene(4, expected).pass(200, 2), [1, 2, 4]);
 });
 
 test('a learner does not stand in for a silent voter, and is itself removed when it is silent', async () => {
