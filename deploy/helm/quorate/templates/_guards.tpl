@@ -44,7 +44,12 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 {{- fail (printf "The cluster was stopped with %d members, so %d would have no majority. Upgrade with replicaCount=%d first, and scale down when the pods are ready" .members $wanted .members) -}}
 {{- end -}}
 
-{{- /* A cluster without a majority has none to lose, and may need any change to recover. */ -}}
+{{- /* The leaving pods may have the only data. Empty pods that stay would no longer see them, and would bootstrap a new cluster. */ -}}
+{{- if and $wanted (lt $wanted $replicas) $status.replicas (not $status.readyReplicas) -}}
+{{- fail (printf "No pod is ready, so no member can be removed: replicaCount=%d would bring no majority back, and could start an empty cluster. Repair the pods, or see \"Restore\" in docs/operating/kubernetes.md. If the release has never been ready, uninstall it and install it again" $wanted) -}}
+{{- end -}}
+
+{{- /* A cluster without a majority has none to lose, and may need any other change to recover. */ -}}
 {{- if and $wanted $replicas (gt (mul 2 $status.readyReplicas) $replicas) -}}
 {{- $down := list -}}
 {{- $staying := 0 -}}

@@ -81,6 +81,22 @@ function scaling(): void {
     await space.upgrade('replicaCount=3');
   });
 
+  it('brings back a lost role, without which the hook would remove no member', async (t) => {
+    const space = await installed(t);
+    await space.shell('kubectl delete role,rolebinding quorate');
+    await space.upgrade('replicaCount=1');
+    const asPod = `kubectl get statefulset quorate --as system:serviceaccount:${space.name}:quorate`;
+    await plane.until(() => space.shell(asPod), 'the pods may read their StatefulSet');
+  });
+
+  it('to fewer pods is refused while none is ready', async (t) => {
+    const space = await installed(t);
+    space.broken.add('quorate-0').add('quorate-1').add('quorate-2');
+    await space.settle(0);
+    await assert.rejects(space.upgrade('replicaCount=1'), /No pod is ready/);
+    await space.upgrade('replicaCount=0');
+  });
+
   it('works with Helm again after kubectl has scaled', async (t) => {
     const space = await installed(t);
     await space.shell('kubectl scale statefulset quorate --replicas 5');
@@ -96,7 +112,8 @@ function upgrades(): void {
     await space.follow('Backups', 1);
     assert.equal(await space.field('pvc/quorate-backup', '.status.phase'), 'Bound');
     await space.upgrade('image.tag=next', '--wait');
-    assert.equal(await space.shell('kubectl get jobs --output name'), '');
+    // The schedule may have started a job meanwhile.
+    assert.doesNotMatch(await space.shell('kubectl get jobs --output name'), /first-backup/);
   });
 
   it('restarts no healthy pod while an earlier one is down', async (t) => {
@@ -234,7 +251,7 @@ describe('the chart in Kubernetes', { skip, concurrency: 2 }, () => {
     folder = mkdtempSync(path.join(tmpdir(), 'quorate-kubernetes-'));
     plane = new ControlPlane(folder);
     await plane.start();
-    await plane.addVolumes(80 + 4 * frozenVersions('chart').length);
+    await plane.addVolumes(90 + 4 * frozenVersions('chart').length);
   });
   after(async () => {
     await plane.stop();

@@ -108,7 +108,7 @@ export class Namespace {
         await delay(REPORT_EVERY_MS);
         const { metadata, spec, status } = JSON.parse(await this.#plane.call('GET', route)) as StatefulSet;
         if (status.observedGeneration !== metadata.generation || status.replicas !== spec.replicas) return false;
-        if (ready !== undefined) return status.readyReplicas === ready;
+        if (ready !== undefined) return (status.readyReplicas || 0) === ready;
         return status.readyReplicas === spec.replicas && status.updatedReplicas === spec.replicas;
       },
       `${ready ?? 'all'} pods of ${this.name} are ready`,
