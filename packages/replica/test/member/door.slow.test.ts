@@ -23,7 +23,8 @@ const folders: string[] = [];
 async function openMember(options: Partial<Parameters<typeof open>[0]> = {}): Promise<Member> {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-door-'));
   folders.push(dir);
-  return await open({ dir, heartbeatMs: 10, electionMs: STEADY_ELECTION_MS, ...options });
+  // A stall of three heartbeats gives all leases a new grace period, so with short heartbeats none would expire on a busy machine.
+  return await open({ dir, heartbeatMs: 100, electionMs: STEADY_ELECTION_MS, ...options });
 }
 
 after(() => {
