@@ -57,7 +57,11 @@ export class GrpcWire implements Wire {
 
   /** @internal */
   readSource(): unknown {
-    return this.isQuorate ? this.calls.readSource : undefined;
+    const { calls } = this;
+    if (this.isQuorate) return calls.readSource;
+    // A client that was made without connect(), and never writes, has no other occasion to learn what its server is.
+    if (calls.readSource !== undefined && !calls.hasAskedForFeatures) calls.learnFeatures().catch(() => undefined);
+    return undefined;
   }
 
   call<Request, Response>(

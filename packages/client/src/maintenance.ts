@@ -14,6 +14,7 @@ export interface Status {
   readonly clusterId: bigint;
   readonly memberId: bigint;
   readonly version: string;
+  /** The member's revision. Without `options.endpoint`, it includes a write of this client that the member is about to apply. */
   readonly revision: number;
   /** ID of the leader, or 0n if the member knows of no leader. */
   readonly leaderId: bigint;
@@ -68,13 +69,15 @@ export class Maintenance {
 
   /** Returns the status of one member. Any member may respond, unless `options.endpoint` names one. */
   async status(options?: CallOptions): Promise<Status> {
-    const response = await this.#calls.call(METHODS.Status, {}, optionsOf('status', options, CALL));
+    const taken = optionsOf('status', options, CALL);
+    const lastWrite = taken.endpoint === undefined ? this.#calls.router?.lastWrite() : undefined;
+    const response = await this.#calls.call(METHODS.Status, {}, taken);
     const { header, version, leader, raftTerm, raftIndex, raftAppliedIndex, isLearner, errors } = response;
     return {
       clusterId: header?.clusterId ?? 0n,
       memberId: header?.memberId ?? 0n,
       version,
-      revision: header?.revision ?? 0,
+      revision: Math.max(header?.revision ?? 0, lastWrite?.(header) ?? 0),
       leaderId: leader,
       raftTerm,
       raftIndex,
@@ -100,7 +103,8 @@ export class Maintenance {
   async hash(options?: HashOptions): Promise<HashResult> {
     const taken = optionsOf('hash', options, HASH);
     const { revision } = taken;
-    const { header, hash, compactRevision } = await this.#calls.call(METHODS.HashKV, { revision }, taken);
+    const left = await catchUp(this.#calls, taken);
+    const { header, hash, compactRevision } = await this.#calls.call(METHODS.HashKV, { revision }, left);
     return { hash, compactRevision, revision: revision ?? header?.revision ?? 0 };
   }
 
@@ -161,7 +165,21 @@ function alarmOf(given: unknown): MemberAlarm {
   return { memberId: memberId('alarm.memberId', id), alarm: ALARM.alarm('alarm.alarm', alarm) };
 }
 
-async function* readSnapshot(calls: Calls, options: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
+/** Longest wait for a quorum in catchUp(). A backup must also work without one. */
+const CATCH_UP_MS = 1_000;
+
+/** Lets the client's home apply what the client has just written at the leader. Returns the options with the time that is left. */
+async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
+  if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.mark)) return options;
+  const [{ deadlineMs }, begunMs] = [options, performance.now()];
+  const brief = { ...options, deadlineMs: Math.min(CATCH_UP_MS, (deadlineMs ?? Infinity) / 2) };
+  // The list of alarms is a linearizable read that needs no permission on a key.
+  await calls.call(METHODS.Alarm, { action: 'GET' }, brief).catch(() => undefined);
+  return deadlineMs === undefined ? options : { ...options, deadlineMs: deadlineMs - (performance.now() - begunMs) };
+}
+
+async function* readSnapshot(calls: Calls, given: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {
+  const options = await catchUp(calls, given);
   const { stream, first } = await reopening(
     calls,
     options,

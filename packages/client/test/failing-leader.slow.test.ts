@@ -17,6 +17,7 @@ const [HOME, LEADER] = [1, 2];
 async function servedAfter(
   t: TestContext,
   fail: (stream: ServerHttp2Stream, depose: () => void) => void,
+  refusesStatus: (stream: ServerHttp2Stream) => boolean = () => false,
 ): Promise<number> {
   let [leader, isFailing] = [BigInt(LEADER), false];
   const start = async (id: number): Promise<string> => {
@@ -24,7 +25,7 @@ async function servedAfter(
     const serve = async (stream: ServerHttp2Stream, path: string): Promise<void> => {
       // The home is far away, so that a busy machine cannot make the leader look farther.
       if (id === HOME) await sleep(50);
-      if (stream.destroyed) return;
+      if (stream.destroyed || (isFailing && isProbe(path) && refusesStatus(stream))) return;
       if (isProbe(path)) succeed(stream, frameOf(StatusResponse, { header, leader, raftTerm: 1, tickets: true }));
       else if (id === LEADER && isFailing) fail(stream, () => (leader = 0n));
       else succeed(stream, frameOf(PutResponse, { header, prevKv: {} }));
@@ -54,6 +55,18 @@ test('the home serves a write whose connection to the leader breaks', async (t) 
 
 test('the home serves a write that waits at a leader which is cut off from its peers, but answers pings', async (t) => {
   assert.equal(await servedAfter(t, (_, depose) => depose()), HOME);
+});
+
+test('a slow leader keeps a write while the home refuses to say who leads', async (t) => {
+  let waiting: ServerHttp2Stream | undefined;
+  let refusals = 0;
+  const header = { clusterId: 9n, memberId: BigInt(LEADER), revision: LEADER, raftTerm: 1 };
+  const refusesStatus = (stream: ServerHttp2Stream): boolean => {
+    refuse(stream, GRPC_CODES.RESOURCE_EXHAUSTED, 'etcdserver: too many requests');
+    if (waiting !== undefined && ++refusals === 2) succeed(waiting, frameOf(PutResponse, { header, prevKv: {} }));
+    return true;
+  };
+  assert.equal(await servedAfter(t, (stream) => (waiting = stream), refusesStatus), LEADER);
 });
 
 test('a client logs in again at its home if only the leader refuses its token', async (t) => {

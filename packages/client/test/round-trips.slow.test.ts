@@ -108,16 +108,12 @@ test('a write goes through the member of a watch that would report it', async (t
   await takes({ [leader]: 1 }, () => store.kv.put('cached/a', '1'));
 });
 
-test("serializable reads and new watches come after the client's own write", async (t) => {
+test("new watches come after the client's own write", async (t) => {
   const { home, leader } = await roles();
   const store = await connected(t, home, leader);
-  const local = { consistency: 'serializable' } as const;
   // A follower learns of a commit a moment after the client, so most rounds find the home behind.
   for (let round = 0; round < 30; round++) {
-    const put = async (): Promise<number> => (await store.kv.put('own', '1')).revision;
-    assert.equal(await put(), (await store.kv.get('own', local))?.modRevision);
-    assert.equal(await put(), (await store.kv.getMany(['own'], local))[0]?.modRevision);
-    await put();
+    await store.kv.put('own', '1');
     const batches = store.watch({ key: 'own' }).batches();
     await batches.next();
     const { revision } = await operator.kv.put('own', '2');

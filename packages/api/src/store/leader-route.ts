@@ -24,7 +24,7 @@ export interface RouteOwner<Link> {
   readonly home: Link;
   /** Resolves with the leader that the home names, which may be the home itself, or with undefined if writes should not go there. */
   find(): Promise<FoundLeader<Link> | undefined>;
-  /** Resolves with whether the home still names this link's member as its leader. */
+  /** Resolves with false if the home is gone, or says that this link's member is not its leader. */
   leads(link: Link): Promise<boolean>;
   /** Closes a link once its writes have ended. */
   retire(link: Link): void;

@@ -72,6 +72,7 @@ export class Calls {
   /** The origin of the last response to a read. Each change makes a new object. */
   readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
   hasMetVoter = false;
+  hasAskedForFeatures = false;
   readonly #endpoints: Endpoints;
   readonly #hasSeveralEndpoints: boolean;
   readonly #tokens: Tokens;
@@ -123,6 +124,7 @@ export class Calls {
     const isRepeatable = isRead(method, request);
     const isAnywhere = options.endpoint === undefined;
     const local = isAnywhere && isRepeatable ? localReadOf(method, request) : undefined;
+    if (local?.revision === 0) this.router?.stayHomeForGood();
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
     if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
@@ -230,6 +232,7 @@ export class Calls {
 
   /** Asks whether the cluster recognises a repeated write. Concurrent callers share one request. `metadata` may hold a login. */
   learnFeatures(metadata?: CallOptions['metadata']): Promise<void> {
+    this.hasAskedForFeatures = true;
     this.#learning ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
       .then(({ tickets }) => (tickets ? this.numbering.accepted() : this.numbering.unsupported()))
       .finally(() => {

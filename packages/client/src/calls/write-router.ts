@@ -26,6 +26,7 @@ export class WriteRouter {
   readonly #dialed = new Set<Connection>();
   #dials = 0;
   #home: Home | undefined;
+  #staysHome = false;
 
   constructor(origins: readonly string[], owner: ConnectionOwner, status: SearchOwner['status']) {
     this.#owner = owner;
@@ -42,7 +43,7 @@ export class WriteRouter {
     const home = this.#home?.connection === connection ? this.#home : this.#moveTo(connection);
     return new Promise((resolve, reject) => {
       call.interruptWith({ cancel: () => resolve(undefined) });
-      home.route.send(needsHome, (link) => {
+      home.route.send(needsHome || this.#staysHome, (link) => {
         if (!link.isOpen) home.route.drop(link);
         const target = link.isOpen ? link : connection;
         if (call.interruption !== undefined || home !== this.#home || !target.isOpen)
@@ -60,6 +61,11 @@ export class WriteRouter {
 
   stayHome(): void {
     this.#home?.route.stayHome();
+  }
+
+  /** A client that reads serializably counts on its home when the quorum is lost, so the home must have all of its writes by then. */
+  stayHomeForGood(): void {
+    this.#staysHome = true;
   }
 
   /**
@@ -86,7 +92,11 @@ export class WriteRouter {
       clock: systemClock,
       home: connection,
       find: () => findLeader(this.#search, connection).catch(() => undefined),
-      leads: async (link) => (await this.#search.status(connection))?.leader === link.memberId,
+      leads: async (link) => {
+        const status = await this.#search.status(connection);
+        // A home that refuses, as under overload, says nothing against the leader. One that is gone can never report a new leader.
+        return status === undefined ? connection.isOpen : status.leader === link.memberId;
+      },
       retire: (link) => link.retire(),
       abandon: (link) => link.destroy(),
     });
