@@ -214,6 +214,13 @@ test('a period that joins a busy limit keeps its own keys, whatever the plain on
   assert.equal((await store.rateLimit('a', hourly)).retryAfterMs, 3_600_000);
 });
 
+test("a busy limit's plain keys belong to the period that their slots hold now", async () => {
+  const store = testStore();
+  for (let call = 0; call < 20; call++) await store.rateLimit('a', { count: 100, perMs: 86_400_000 });
+  for (let slot = 0; slot < 20; slot++) await store.kv.put(`quorate/limits/a/${slot}`, '3600000', { ttlMs: 60_000 });
+  assert.equal((await store.rateLimit('a', { count: 30, perMs: 3_600_000 })).remaining, 9);
+});
+
 test('periods stay apart among the keys of many longer names', async () => {
   const store = testStore();
   const daily = { count: 2, perMs: 86_400_000 };

@@ -91,6 +91,8 @@ export class SlotIndex {
   isCrowded = false;
   /** Whether other periods of the limit's name may have keys (limit-periods.ts). Undefined after a change of such a key. */
   hasPeriods: boolean | undefined;
+  /** The period of the oldest slot, once limit-periods.ts has read it. Undefined after a change of that slot. */
+  periodMs: number | undefined;
 
   constructor(found: FoundSlots) {
     this.#found = found;
@@ -263,6 +265,7 @@ export class SlotIndexes {
     const index = this.#byPrefix.get(prefix);
     const slot = index && slotOf(key, prefix.length);
     if (index === undefined || slot === undefined) return;
+    if (index.periodMs !== undefined && slot === index.oldest) index.periodMs = undefined;
     this.bytes -= index.bytes;
     if (change !== 'undone') index[change](slot);
     this.bytes += index.bytes;

@@ -166,9 +166,13 @@ function windowCalls({ store }: LimitState, prefix: Key, count: number): Earlier
 
 /** A slot's value is its period. The empty slots of the oldest clients count for any period. */
 function windowPeriod({ slots, record }: Keyspace, prefix: Key): number | undefined {
+  const index = slots.kept(prefix);
+  if (index?.periodMs !== undefined) return index.periodMs;
   const slot = slots.anySlot(prefix);
   if (slot === undefined) return undefined;
   record.read(slot);
   const value = record.value(slot);
-  return value.length > DIGITS_MAX ? undefined : numberIn(value) || undefined;
+  const periodMs = value.length > DIGITS_MAX ? undefined : numberIn(value) || undefined;
+  if (index !== undefined) index.periodMs = periodMs;
+  return periodMs;
 }
