@@ -3,9 +3,10 @@ import type { DefaultTheme, UserConfig } from 'vitepress';
 import { anchorOf } from '../reference/markdown.js';
 import { sidebar } from './sidebar.js';
 
-/** Ranks the pages for users above the lists and the internals. VitePress sends this function's text to the browser. */
+/** Ranks the guide first, and the lists and the internals last. VitePress sends this function's text to the browser. */
 function boostDocument(id: string): number {
-  if (/\/docs\/(?:guide|operating)\//.test(id)) return 3;
+  if (id.includes('/docs/guide/')) return 4;
+  if (id.includes('/docs/operating/')) return 3;
   return /\/docs\/(?!internals)/.test(id) ? 1 : 0.5;
 }
 
