@@ -10,6 +10,8 @@ export interface Experience {
 }
 
 const PACE_MS = 10;
+/** A call can take over ten seconds during the flood, if the member gets only a small share of a CPU. */
+const PATIENCE_MS = 30_000;
 const { address, token } = workerData as { readonly address: string; readonly token: string };
 const headers = { authorization: `Bearer ${token}` };
 const calls = [
@@ -24,7 +26,7 @@ parentPort?.once('message', () => over.abort());
 while (!over.signal.aborted) {
   for (const call of calls) {
     const begunMs = performance.now();
-    const result = await httpCall({ address, ...call });
+    const result = await httpCall({ address, timeoutMs: PATIENCE_MS, ...call });
     waitsMs.push(performance.now() - begunMs);
     if (result.kind !== 'answer' || result.status >= 300) failures.push(`${call.path}: ${JSON.stringify(result)}`);
   }
