@@ -4,7 +4,7 @@ import { test } from 'node:test';
 import { runRoutes } from '../src/recipes/routes.js';
 
 test('writes keep their order, and leave a leader that is deposed or cut off', async () => {
-  for (let seed = 1; seed <= Number(process.env['ROUTE_SEEDS'] ?? 10); seed++) {
+  for (let seed = 1; seed <= Number(process.env['ROUTE_SEEDS'] ?? 100); seed++) {
     const { failure } = await runRoutes({ seed });
     assert.equal(failure?.stack, undefined, `seed ${seed}`);
   }
