@@ -1,6 +1,8 @@
 /** Status, backups, alarms and leadership: `client.maintenance`. */
 
+import { systemClock } from '@quorate/api';
 import type { Check, Table } from '@quorate/api/arguments/index';
+import { budget } from '@quorate/api/common/bounds';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';
@@ -171,11 +173,11 @@ const CATCH_UP_MS = 1_000;
 /** Lets the client's home apply what the client has just written at the leader. Returns the options with the time that is left. */
 async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
   if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.mark)) return options;
-  const [{ deadlineMs }, begunMs] = [options, performance.now()];
-  const brief = { ...options, deadlineMs: Math.min(CATCH_UP_MS, (deadlineMs ?? Infinity) / 2) };
+  const left = budget(systemClock, options);
+  const brief = { ...options, deadlineMs: Math.min(CATCH_UP_MS, (options.deadlineMs ?? Infinity) / 2) };
   // The list of alarms is a linearizable read that needs no permission on a key.
   await calls.call(METHODS.Alarm, { action: 'GET' }, brief).catch(() => undefined);
-  return deadlineMs === undefined ? options : { ...options, deadlineMs: deadlineMs - (performance.now() - begunMs) };
+  return { ...options, ...left() };
 }
 
 async function* readSnapshot(calls: Calls, given: CallOptions): AsyncGenerator<SnapshotPiece, void, undefined> {

@@ -8,14 +8,7 @@ import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
 import { numbered } from '@quorate/api/common/fallback';
 import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
-import {
-  GRPC_CODES,
-  type MessageInit,
-  type Method,
-  type ResponseHeader,
-  SERVICES,
-  type StatusResponse,
-} from '@quorate/proto';
+import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { TICKET_PATHS } from '@quorate/proto/tickets';
 import type { ClientConfig, Settings } from '../arguments/client-options.js';
@@ -30,7 +23,7 @@ import { type GrpcCall, type GrpcRequest, leave, type OnSilence } from '../trans
 import { metadataOf } from '../transport/request-headers.js';
 import { LARGE_REQUEST_BYTES } from '../transport/silence.js';
 import { CallAdmission } from './admission.js';
-import { HighWater, isBehind } from './high-water.js';
+import { HighWater, headerOf, isBehind } from './high-water.js';
 import { Logins } from './logins.js';
 import { OwnWatches } from './own-watches.js';
 import { type PendingCall, PendingCalls } from './pending.js';
@@ -459,10 +452,6 @@ function maySend(call: PendingCall, connection: Connection): boolean {
   if (connection.isOpen) return true;
   if (connection.isCrowded) return false;
   throw notOpen(connection);
-}
-
-function headerOf(response: unknown): ResponseHeader | undefined {
-  return (response as { readonly header?: ResponseHeader }).header;
 }
 
 function notOpen(connection: Connection): AttemptFailure {

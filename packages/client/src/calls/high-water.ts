@@ -23,3 +23,7 @@ export function isBehind(header: ResponseHeader | undefined, mark: ResponseHeade
   if (header === undefined || header.revision >= mark.revision) return false;
   return header.clusterId === mark.clusterId && header.memberId !== mark.memberId;
 }
+
+export function headerOf(response: unknown): ResponseHeader | undefined {
+  return (response as { readonly header?: ResponseHeader }).header;
+}

@@ -5,6 +5,7 @@ import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import { Connection, type ConnectionOwner } from '../transport/connection.js';
+import { headerOf } from './high-water.js';
 import { findLeader, type SearchOwner } from './leader-search.js';
 import type { PendingCall } from './pending.js';
 import { AttemptFailure } from './unary.js';
@@ -50,7 +51,7 @@ export class WriteRouter {
           return Promise.resolve(resolve(undefined));
         return exchange(target).then(
           (response) => {
-            see(home, target, (response as { readonly header?: ResponseHeader }).header);
+            see(home, target, headerOf(response));
             resolve(response);
           },
           (error: unknown) => (target !== connection && leaveAfter(home, error) ? resolve(undefined) : reject(error)),
