@@ -93,7 +93,7 @@ export function planServer(
   const limits = readLimits(reader);
   // No origin is allowed by default. etcd's default of `*` would let any web page in a user's browser write to the store.
   const origins = readSetting(reader, settings.origins, 'refuse') ?? [];
-  // Released members start with a wrong list of hosts, and use the default.
+  // A wrong list of hosts only causes a warning, so that an upgrade stops no member that runs with one. The default applies.
   const hosts = readSetting(reader, settings.hosts, 'warn');
   const { authToken, bcryptCost } = readLogins(reader);
   const variables = parseEtcdSettings({ env, readFile: reader.files.read }, reader);
@@ -142,9 +142,7 @@ export function planServer(
 function readMember(reader: EtcdFlagReader): EtcdOptions['member'] {
   const member: EtcdOptions['member'] = {
     forceNewCluster: reader.boolean('force-new-cluster'),
-    learnersMax: reader.number(
-      reader.given('max-learners') === undefined ? 'experimental-max-learners' : 'max-learners',
-    ),
+    learnersMax: reader.number(reader.spellingOf('max-learners')),
     quotaBytes: reader.number('quota-backend-bytes'),
     ...readRetention(reader),
   };
@@ -211,7 +209,8 @@ function refuseSecureStart(reader: EtcdFlagReader, env: Environment): void {
   }
   const refused = Object.values(settings).flatMap(({ name, etcd, kind, secret }) => {
     if (etcd !== 'refused') return [];
-    return secret ? givenOf(name) : env[name] && kind.parse(env[name]) !== false ? [name] : [];
+    if (secret) return givenOf(name);
+    return env[name] && kind.parse(env[name]) !== false ? [name] : [];
   });
   for (const name of refused) {
     reader.errors.push(

@@ -77,9 +77,14 @@ export class EtcdFlagReader {
     return Math.max(-Number.MAX_SAFE_INTEGER, Math.min(Number(this.text(name)), Number.MAX_SAFE_INTEGER));
   }
 
-  /** Reads a duration whose flag etcd 3.5 spells with `experimental-`. */
+  /** Returns the name of a flag if it is given, and otherwise its spelling in etcd 3.5, which begins with `experimental-`. */
+  spellingOf(name: string): string {
+    return this.given(name) === undefined ? `experimental-${name}` : name;
+  }
+
+  /** Reads a duration whose flag has both spellings. */
   durationMs(name: string): number {
-    return parseDurationMs(this.text(this.given(name) === undefined ? `experimental-${name}` : name)) ?? 0;
+    return parseDurationMs(this.text(this.spellingOf(name))) ?? 0;
   }
 
   urls(name: string): readonly Url[] {
