@@ -27,7 +27,7 @@ function frozen(value: object, copy: object): object {
   return isConstant ? value : Object.freeze(copy);
 }
 
-/** What a schema has made a value from. */
+/** The input from which a schema has made a value. */
 interface Origin {
   /** The parsed JSON at the value's place, or undefined where the schema has filled in a default. */
   readonly stored: unknown;

@@ -24,7 +24,7 @@ export interface Setting<T> {
   readonly option?: keyof OpenOptions | undefined;
   /** Whether a running server can change the setting. @internal */
   readonly live?: boolean;
-  /** What `quorate-etcd` does instead of reading the variable: it takes this flag of etcd, or it has no such setting. @internal */
+  /** `quorate-etcd` takes this flag instead of the variable, or ignores or refuses the variable. By default it reads the variable. @internal */
   readonly etcd?: `--${string}` | 'ignored' | 'refused';
 }
 

@@ -78,6 +78,7 @@ export interface ControlState {
 export class Control {
   readonly leases: LeaseTable;
   clusterVersion: number;
+  /** The cluster version from which SINCE.sharedKeyLeases applies. StoreOptions.sharesKeyLeases lowers it. */
   sharedKeyLeasesSince: number = SINCE.sharedKeyLeases;
   /** Cluster time, in milliseconds. */
   timeMs: number;
