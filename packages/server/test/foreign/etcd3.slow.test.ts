@@ -1,14 +1,15 @@
 /** Runs every feature of the npm package etcd3 against a three-member Quorate cluster. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { STEADY_FLAGS } from '@quorate/testkit';
 import { Etcd3, EtcdLeaseInvalidError, EtcdLockFailedError, type IKeyValue, LeaseState } from 'etcd3';
 import { type ForeignMember, ForeignSystem } from './support/systems.js';
 import { until } from './support/until.js';
 
 const CLIENTS = 4;
 const INCREMENTS = 4;
-/** The minimum lease TTL that etcd grants when it uses its default election timeout. */
-const TTL_SECONDS_MIN = 2;
+/** The minimum lease TTL that etcd grants with the election timeout of STEADY_FLAGS. */
+const TTL_SECONDS_MIN = 5;
 
 /** Names of etcd3's isolation levels, indexed by number. They are listed here because etcd3 declares them as a const enum. */
 const ISOLATIONS = ['serializable snapshot', 'serializable', 'repeatable reads'] as const;
@@ -18,7 +19,7 @@ describe('the npm package etcd3', () => {
   let client: Etcd3;
 
   before(async () => {
-    system = await ForeignSystem.start('quorate', { size: 3 });
+    system = await ForeignSystem.start('quorate', { size: 3, flags: STEADY_FLAGS });
     client = new Etcd3({ hosts: system.members.map(({ endpoint }) => endpoint) });
   });
   after(async () => {
@@ -145,7 +146,7 @@ describe('the npm package etcd3', () => {
   });
 
   it('elects: observers see the leaders come and go', async () => {
-    const election = client.election('post', TTL_SECONDS_MIN);
+    const election = client.election('post', 60);
     const first = election.campaign('first');
     await first.wait();
     const observer = await election.observe();
@@ -171,6 +172,8 @@ describe('the npm package etcd3', () => {
 
   it('watches: keys, prefixes, kinds of events, previous values, the past', async () => {
     const before = (await client.put('w/a').value('0').exec()).header.revision;
+    // A member that lags would report this put to the new watches.
+    await system.caughtUp();
     const prefix = await client.watch().prefix('w/').withPreviousKV().create();
     const puts = await client.watch().prefix('w/').only('put').create();
     const past = await client.watch().key('w/a').startRevision(before).create();

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
-import { STEADY_FLAGS } from '@quorate/testkit';
+import { freePorts, STEADY_FLAGS } from '@quorate/testkit';
 import { findTool, optionalTool } from '@quorate/testkit/common/tools';
 import { comparable, etcdctl, type Printed, RunningCommand } from './support/etcdctl.js';
 import { ForeignSystem } from './support/systems.js';
@@ -28,6 +28,9 @@ function words(line: string): Step {
 
 /** Number of large values. Together they exceed a gRPC client's default limit on message size. */
 const LARGE_VALUES = 6;
+
+/** Ports at which nobody listens. */
+const [VACANT, OTHER_VACANT, THIRD_VACANT] = await freePorts(3);
 
 /** Returns a table's lines in sorted order, with member names and numbers masked. */
 function tableLines(text: string): string[] {
@@ -86,6 +89,8 @@ describe('etcdctl', () => {
         systems.map(async (system) => {
           const { args, stdin = '', isSorted = false, endpoints = ({ endpoints: all }) => all } = step;
           const list = typeof args === 'function' ? args(system) : args;
+          // etcdctl picks any member, and a member answers some commands from its own state.
+          await system.caughtUp();
           const printed = await etcdctl(system, list, { stdin, endpoints: endpoints(system) });
           last = printed.stdout;
           return { args: comparable(system, list.join(' ')), ...shown(system, printed, isSorted) };
@@ -193,11 +198,14 @@ describe('etcdctl', () => {
     ];
     // Start the watches at an earlier revision, so that a slow start cannot miss events.
     const from = revisionOf(await same(words('put before w -w json'))) + 1;
-    const writes = ['put w1 a', 'put w2 b', 'put w1 c', 'del w1', 'put w1 d'];
+    const writes = ['put w1 a', 'put w2 b', 'put w1 c', 'del w1', 'put w1 last'];
+    // This pattern matches the end of the last event as plain text, as JSON and as fields.
+    const lastEvent = /\nlast\n|"bGFzdA==".*\n|"last"\n"Lease".*\n/;
     await sameLines(writes);
+    for (const system of systems) await system.caughtUp();
     for (const watch of watches) {
       const running = systems.map((system) => new RunningCommand(system, [...watch, `--rev=${from}`]));
-      await Promise.all(running.map((one) => one.lines(watch.includes('json') ? 1 : 10)));
+      await Promise.all(running.map((one) => one.printed(lastEvent)));
       const outputs = await Promise.all(running.map((one) => one.end()));
       const [etcd, quorate] = systems.map((system, i) => shown(system, outputs[i] as Printed));
       assert.deepEqual(quorate, etcd, watch.join(' '));
@@ -214,6 +222,8 @@ describe('etcdctl', () => {
         // etcdctl does not report when a watch starts, so keep writing until the watch prints an event.
         await untilTold(system, watch, 'i1');
         await untilTold(system, watch, 'i2');
+        // The value and printenv's lines follow the key. The last of them has the value in a second pair of quotes.
+        await watch.printed(/^"\\"value\\""\n/m);
         const { stdout } = await watch.end();
         return new Set(stdout.split('\n'));
       }),
@@ -344,10 +354,11 @@ describe('etcdctl', () => {
     }
     // Members with the same data have the same hash.
     for (const system of systems) {
+      await system.caughtUp();
       const { stdout } = await etcdctl(system, ['endpoint', 'hashkv']);
       assert.equal(new Set([...stdout.matchAll(/, (\d+)$/gm)].map(([, hash]) => hash)).size, 1, stdout);
     }
-    await same({ ...words('endpoint health --command-timeout=100ms'), endpoints: () => '127.0.0.1:1' });
+    await same({ ...words('endpoint health --command-timeout=100ms'), endpoints: () => `127.0.0.1:${VACANT}` });
   });
 
   it('saves a snapshot', async (t) => {
@@ -381,7 +392,7 @@ describe('etcdctl', () => {
           'add',
           'learner',
           '--learner',
-          '--peer-urls=http://127.0.0.1:1',
+          `--peer-urls=http://127.0.0.1:${VACANT}`,
         ]);
         const [, id = ''] = /^Member +([0-9a-f]+) added/.exec(printed.stdout) ?? [];
         added.set(system, id);
@@ -399,14 +410,14 @@ describe('etcdctl', () => {
     });
     await same(
       list,
-      words('member add another --learner --peer-urls=http://127.0.0.1:2'),
+      words(`member add another --learner --peer-urls=http://127.0.0.1:${OTHER_VACANT}`),
       // This comparison avoids two quirks of etcd 3.4:
       // - `member promote` is left out, because etcd may retry it until the timeout.
       // - `member list` never directly follows `member update`, because etcd would then show a learner as a voter.
-      of('member', 'update', 'MEMBER', '--peer-urls=http://127.0.0.1:3'),
+      of('member', 'update', 'MEMBER', `--peer-urls=http://127.0.0.1:${THIRD_VACANT}`),
       of('member', 'remove', 'MEMBER'),
       of('member', 'remove', 'MEMBER'),
-      of('member', 'update', 'MEMBER', '--peer-urls=http://127.0.0.1:3'),
+      of('member', 'update', 'MEMBER', `--peer-urls=http://127.0.0.1:${THIRD_VACANT}`),
       list,
       words('member remove nonsense'),
     );

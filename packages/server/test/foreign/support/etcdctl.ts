@@ -5,6 +5,8 @@ import type { ForeignSystem } from './systems.js';
 
 const TIMEOUT_MS = 30_000;
 const POLL_MS = 5;
+/** A busy machine can exceed etcdctl's defaults of 2 s and 5 s. A command's own flags come later, and override these. */
+const PATIENT_FLAGS = ['--dial-timeout=20s', '--command-timeout=20s'];
 
 export interface Printed {
   readonly exitCode: number | null;
@@ -20,7 +22,7 @@ export class RunningCommand {
   #isOver = false;
 
   constructor(system: ForeignSystem, args: readonly string[], endpoints: string = system.endpoints) {
-    this.#child = spawn('etcdctl', [...args, '--endpoints', endpoints], {
+    this.#child = spawn('etcdctl', [...PATIENT_FLAGS, ...args, '--endpoints', endpoints], {
       env: { ...process.env, ETCDCTL_API: '3' },
       stdio: ['pipe', 'pipe', 'pipe'],
     });
@@ -41,6 +43,10 @@ export class RunningCommand {
   /** Waits until the command has printed this number of lines. */
   async lines(count: number): Promise<void> {
     await this.#until(() => this.#stdout.split('\n').length > count, `${count} lines`);
+  }
+
+  async printed(pattern: RegExp): Promise<void> {
+    await this.#until(() => pattern.test(this.#stdout), String(pattern));
   }
 
   async end(signal: NodeJS.Signals = 'SIGINT'): Promise<Printed> {

@@ -52,6 +52,17 @@ export class ForeignMember {
     }
   }
 
+  /** Waits until the member has applied every committed entry, as it must for a linearizable read. */
+  async caughtUp(): Promise<void> {
+    const client = new GrpcClient(this.endpoint);
+    const read = () => client.call(SERVICES['etcdserverpb.KV'].Range, { key: Uint8Array.of(0) });
+    try {
+      await waitUntil(async () => (await read()).reply, `${this.name} serves a read`);
+    } finally {
+      client.close();
+    }
+  }
+
   /** Resident memory in bytes, or undefined if /proc is unavailable. */
   residentBytes(): number | undefined {
     try {
@@ -120,6 +131,10 @@ export class ForeignSystem {
       `${this.name} has a leader`,
       { timeoutMs: READY_TIMEOUT_MS, evidence: () => running.map((member) => member.logTail()).join('\n') },
     );
+  }
+
+  async caughtUp(): Promise<void> {
+    await Promise.all(this.members.map((member) => member.caughtUp()));
   }
 
   async stop(): Promise<void> {
