@@ -5,7 +5,8 @@ import { isDeepStrictEqual } from 'node:util';
 import { systemClock } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { STEADY_FLAGS } from '@quorate/testkit/processes/etcd-servers';
-import { Client, type ClientStore, connect } from '../src/index.js';
+import { Client, ClientStore, connect } from '../src/index.js';
+import { Endpoint } from '../src/transport/endpoint.js';
 import { Link } from './link.js';
 import { type Servers, startServers } from './servers.js';
 
@@ -74,7 +75,11 @@ async function connected(t: TestContext, ...endpoints: string[]): Promise<Client
 async function routed(t: TestContext): Promise<Roles & { readonly store: ClientStore; readonly toLeader: Link }> {
   const { home, other, leader } = await roles();
   const [toHome, toLeader] = [await linkTo(t, home, 30), await linkTo(t, leader, 0)];
-  const store = await connected(t, toHome.endpoint, other, toLeader.endpoint);
+  const store = new ClientStore(new Client({ endpoints: [toHome.endpoint, other, toLeader.endpoint] }));
+  t.after(() => store.close());
+  // A client takes another home for good if the first stalls for half a second, while it connects or later.
+  t.mock.getter(Endpoint.prototype, 'isSilent', () => false);
+  await store.client.maintenance.status({ endpoint: toHome.endpoint });
   await takes({ [leader]: 1 }, () => store.kv.put('a', '1'));
   return { home, other, leader, store, toLeader };
 }

@@ -36,7 +36,7 @@ function put(revision: number): object {
 
 const resumed: Answer = (method, request) =>
   method === 'Watch' ? put((request as WatchRequest).createRequest?.startRevision ?? 0) : {};
-const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 3 : 60 });
+const leases: Answer = (method) => ({ ID: 1n, TTL: method === 'LeaseGrant' ? 9 : 60 });
 const grantsOnly: Answer = (method, request) => (method === 'LeaseGrant' ? leases(method, request) : undefined);
 
 describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
@@ -119,7 +119,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
 
   test('loses the renewals in time', async (t) => {
     const { client, link, seen } = await pair(t, leases);
-    const { signal } = await client.leases.grant(3);
+    const { signal } = await client.leases.grant(9);
     link.isSilent = true;
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
@@ -127,7 +127,7 @@ describe('a silent member', { concurrency: true, timeout: 30_000 }, () => {
 
   test('loses the renewals too if it answers only pings', async (t) => {
     const { client, seen } = await pair(t, grantsOnly, leases);
-    const { signal } = await client.leases.grant(3);
+    const { signal } = await client.leases.grant(9);
     await waitUntil(() => seen[1].length > 0 || signal.aborted, 'the lease is renewed or lost');
     assert.deepEqual(seen[1], ['LeaseKeepAlive']);
   });

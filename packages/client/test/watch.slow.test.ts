@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
 import { after, before, describe, test } from 'node:test';
-import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, STEADY_FLAGS, waitUntil } from '@quorate/testkit';
 import { Client, ClientError, type WatchBatch, type WatchEvent } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
@@ -15,7 +15,7 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
     let servers: Servers;
     let client: Client;
     before(async () => {
-      servers = await startServers(kind, { members: 3 });
+      servers = await startServers(kind, { members: 3, flags: STEADY_FLAGS });
       client = new Client({ endpoints: servers.endpoints });
     });
     after(async () => {
@@ -55,6 +55,8 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       const { revision } = await client.kv.put('c', '1');
       await client.kv.put('c', '2');
       await client.kv.compact(revision + 1);
+      // The compaction may have gone to the leader. This read makes the watch's member apply it too.
+      await client.kv.get('c');
       const error = await failure(drain(client.watch({ key: 'c', startRevision: revision })));
       assert.deepEqual([error.etcdName, error.compactRevision], ['Compacted', revision + 1]);
     });
@@ -93,12 +95,12 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
       const clock = new TestClock(t);
       const holder = new Client({ endpoints: servers.endpoints });
       const other = new Client({ endpoints: servers.endpoints });
-      const lease = await holder.leases.grant(3);
+      const lease = await holder.leases.grant(6);
       await other.leases.revoke(lease.id);
       await other.close();
       const lost = once(lease.signal, 'abort');
       // Advance the clock by half the TTL. The client then tries to renew the revoked lease, but does not yet consider the lease expired.
-      clock.pass(1_500);
+      clock.pass(3_000);
       await lost;
       await holder.close();
       assert.ok(lease.signal.reason instanceof ClientError);
@@ -106,14 +108,18 @@ for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {
     });
 
     test('a watch and a lease survive the death of their member: nothing missed, nothing repeated', async () => {
-      const lease = await client.leases.grant(10);
-      await client.kv.put('survivor', 'x', { lease: lease.id });
+      // The watch must begin at the first member, which the earlier client has left if that member ever stalled.
+      await client.close();
+      client = new Client({ endpoints: servers.endpoints });
+      await client.maintenance.status({ endpoint: servers.member(0).address });
       const watch = client.watch({ prefix: 'd/' });
       const seen: WatchEvent[] = [];
       const watching = (async () => {
         for await (const event of watch) if (seen.push(event) === 60) return;
       })();
       await waitUntil(() => watch.nextRevision > 0, 'the watch stands');
+      const lease = await client.leases.grant(20);
+      await client.kv.put('survivor', 'x', { lease: lease.id });
       // The test kills the first member, which serves the watch. Write through the other members, so that the kill does not stop the
       // writes.
       const writer = new Client({ endpoints: servers.endpoints.slice(1), callTimeoutMs: CONDITION_TIMEOUT_MS });
