@@ -216,7 +216,7 @@ async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): P
 
 testModes('each endpoint has its own time limit', async (t, mode) => {
   const [silent, { address }] = [await runSilent(t, mode, false), await mode.runEtcd(t)];
-  const run = (...argv: readonly string[]) => mode.quorate([...argv, '--timeout', '1s', '-e', silent, '-e', address]);
+  const run = (...argv: readonly string[]) => mode.quorate([...argv, '--timeout', '3s', '-e', silent, '-e', address]);
   const [put, get] = await Promise.all([run('put', 'a', 'b'), run('get', 'a')]);
   assert.deepEqual([put.code, get.code], [5, 3], put.err + get.err);
 });

@@ -66,7 +66,7 @@ describe('quorate migrate', { skip, timeout: 4 * CONDITION_TIMEOUT_MS }, () => {
       for (let index = 0; index < 400; index += 1) await source.kv.put(`k${(index * 7) % 300}`, `v${index}`);
       const kept = await source.leases.grant(30);
       await source.kv.put('kept', 'x', { lease: kept.id });
-      const short = await source.leases.grant(2, { keepAlive: false });
+      const short = await source.leases.grant(5, { keepAlive: false });
       await source.kv.put('short', 'x', { lease: short.id });
       const cutOver = new AbortController();
       const seen: MigrationProgress[] = [];

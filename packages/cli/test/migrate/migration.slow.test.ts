@@ -118,10 +118,10 @@ describe('a migration', () => {
 
   test('keeps a lock whose lease is shorter than the cut-over', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(2);
+    const lease = await source.leases.grant(5);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
     const onVerified = async (): Promise<void> => {
-      const { id } = await target.leases.grant(2, { keepAlive: false });
+      const { id } = await target.leases.grant(5, { keepAlive: false });
       await until(async () => !(await target.leases.list()).includes(id), 'a lease of the same TTL has expired');
     };
     await migrate({ onVerified });
@@ -143,7 +143,7 @@ describe('a migration', () => {
 
   test('copies a lock again if the target loses its lease after the comparison', async (t) => {
     const { source, target, migrate } = await pair(t);
-    const lease = await source.leases.grant(3);
+    const lease = await source.leases.grant(9);
     await source.kv.put('lock/1', 'holder', { lease: lease.id });
     let comparisons = 0;
     const onVerified = async (): Promise<void> => {

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, test } from 'node:test';
+import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { type OpenOptions, open, putOf } from '../../src/index.js';
 
 // The directories go after all members have closed, because an open member would write its files again.
@@ -72,7 +73,12 @@ test('open({ auth }) changes only what differs from the declaration', async () =
 
 test('members that open at once may declare the same users, and a signal ends the wait for a quorum', async () => {
   const dir = newFolder();
-  const placeOf = (name: string): OpenOptions => ({ dir: join(dir, name), name, peer: { listen: 'localhost:0' } });
+  const placeOf = (name: string): OpenOptions => ({
+    dir: join(dir, name),
+    name,
+    peer: { listen: 'localhost:0' },
+    electionMs: STEADY_ELECTION_MS,
+  });
   const first = await open(placeOf('a'));
   const others = await Promise.all(
     ['b', 'c'].map((name) => open({ ...placeOf(name), auth: AUTH, join: (request) => first.cluster.join(request) })),
@@ -104,7 +110,7 @@ test('a wrong declaration is refused without showing a password', async () => {
 });
 
 test('names, and the size of all users and roles, are limited', async (t) => {
-  const member = await open({ dir: newFolder(), auth: AUTH });
+  const member = await open({ dir: newFolder(), auth: AUTH, electionMs: STEADY_ELECTION_MS });
   t.after(() => member.close());
   await member.ready();
   const { auth } = member;

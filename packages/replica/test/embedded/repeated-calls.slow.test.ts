@@ -7,6 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { Numbering, op } from '@quorate/api';
 import { withFallback } from '@quorate/api/common/fallback';
 import { freePorts, waitUntil } from '@quorate/testkit';
+import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { outcomeUnknown } from '../../src/core/common/failure.js';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
 import { type LongWaiter, UserDoor } from '../../src/member/user-door.js';
@@ -28,7 +29,7 @@ async function pair(t: TestContext, clusterVersionMax: number) {
       peer,
       clusterVersionMax,
       heartbeatMs: 40,
-      electionMs: 200,
+      electionMs: STEADY_ELECTION_MS,
     });
     opened.push(store);
     return store;

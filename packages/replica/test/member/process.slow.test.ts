@@ -4,13 +4,14 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it, mock } from 'node:test';
+import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
 import { type Member, open, openStandalone } from '../../src/index.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-process-'));
 after(() => rmSync(root, { recursive: true, force: true }));
 
 function alone(dir: string): Promise<Member> {
-  return open({ dir, heartbeatMs: 20, electionMs: 100 });
+  return open({ dir, heartbeatMs: 20, electionMs: STEADY_ELECTION_MS });
 }
 
 describe('a program with a member', () => {

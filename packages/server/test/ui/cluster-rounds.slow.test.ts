@@ -7,7 +7,7 @@ import { type TestContext, test } from 'node:test';
 import { directDoor, type MemberStore, type OpenOptions, open, type ServedDoor, UserDoor } from '@quorate/replica';
 import { VERSIONS } from '@quorate/replica/formats';
 import type { Reports } from '@quorate/replica/serving';
-import { waitUntil } from '@quorate/testkit/common/waiting';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import type { MemberView, Overview, StreamMessage } from '@quorate/ui/protocol/cluster';
 import { overviewOf } from '../../src/ui/cluster/overview.js';
@@ -29,6 +29,7 @@ async function startThree(t: TestContext, ofThird: Partial<OpenOptions> = {}): P
         clientAddress: `${name}:2379`,
         peer: { listen: addresses[index] ?? '' },
         cluster: { token: 'rounds', members: list, state: 'new' },
+        electionMs: STEADY_ELECTION_MS,
         ...(index === 2 && ofThird),
       }),
     ),

@@ -76,6 +76,7 @@ describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
       await member.kv.put('after', 'x');
       await member.close({ timeoutMs: 0 });
       assert.equal(await member.stopped, undefined);
+      await waitUntil(() => fs.readdirSync(dir).every(isData), 'the directory is unlocked, even on a slow disk');
       assert.equal(await keysIn(dir), 'after,before,large');
     });
 
