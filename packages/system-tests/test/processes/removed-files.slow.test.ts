@@ -19,7 +19,11 @@ for (const size of [1, 3]) {
       await underLoad(cluster, async () => {
         const begunMs = performance.now();
         for (const { name } of cluster.members) clean(path.join(cluster.folder, name));
-        for (const member of cluster.members) await member.waitLog(/file-replaced.*wal\//);
+        for (const member of cluster.members) {
+          await member.waitLog(/file-replaced.*wal\/\d+\.log/);
+          const isWhole = async () => (await member.status())?.fileDamage?.isReplaced === true;
+          await cluster.waitFor(isWhole, `${member.name} has replaced every file`);
+        }
         t.diagnostic(`replaced after ${Math.round(performance.now() - begunMs)} ms`);
         const { code, out } = await quorate(['status', '--strict', '-e', cluster.addresses().join()]);
         assert.equal(code, 1);

@@ -172,6 +172,8 @@ export class FileCheck {
       if (!this.#isClosed) await this.#attempt(() => needed.replace());
       await this.#pause(backoffMs(Math.floor(looks / LOOKS_PER_DOUBLING), LOOK_MS, LOOK_MS_MAX));
     }
+    // A cleanup may have removed another file just after its probe. The member must not count as whole without that file.
+    await this.probe();
     this.#damaged.delete(needed.file);
     this.#options.trace.event('file-replaced', { file: needed.file });
   }

@@ -1,6 +1,6 @@
 /** Tests that a running member finds damage in its own files, and replaces them without another member. */
 import assert from 'node:assert/strict';
-import { mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
@@ -122,6 +122,20 @@ describe('[D7] the check of the files of a single member', () => {
     await waitUntil(() => events.includes(`file-replaced ${file}`));
     assert.deepEqual(new Set(events.splice(1, events.length - 2)), new Set(['file-check-failed undefined']));
     await replaces(file);
+  });
+
+  it('is not whole while a file is missing that a cleanup has removed just after its probe', async (t) => {
+    const hadIdentity: boolean[] = [];
+    const event = (name: string, { file }: { readonly file?: unknown }): void => {
+      if (!name.startsWith('file-')) return;
+      const identity = path.join(dir, 'identity.json');
+      if (name === 'file-damaged' && file === SEGMENT) rmSync(identity);
+      if (name === 'file-replaced' && member.metrics().files?.damaged === 0) hadIdentity.push(existsSync(identity));
+    };
+    const { dir, member } = await alone(t, { fileCheckMs: 0, trace: { event } });
+    rmSync(path.join(dir, SEGMENT));
+    await waitUntil(() => hadIdentity.length > 0);
+    assert.deepEqual(hadIdentity, [true]);
   });
 
   it('writes its identity again', async (t) => {
