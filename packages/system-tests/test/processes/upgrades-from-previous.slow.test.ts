@@ -1,9 +1,9 @@
 /**
- * Tests a rolling upgrade from the previous release and a rollback to it, in one cluster with TLS and users. The clients of both
- * releases write all the time, and share recipes at the servers of each.
+ * Tests a rolling upgrade from the previous release and a rollback to it, in one cluster with TLS, users and a backup. The clients of
+ * both releases write and work on jobs all the time, and share recipes at the servers of each.
  */
 import assert from 'node:assert/strict';
-import { appendFileSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { appendFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { Agent, get } from 'node:https';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
@@ -17,6 +17,7 @@ import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/te
 import { clusterVersionOf, previousRelease } from '@quorate/testkit/releases/frozen';
 import { APP_USER } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { BusyQueue } from './busy-queue.js';
 import { Counters } from './counters.js';
 import { Programs, type Release } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
@@ -29,7 +30,7 @@ const COUNTER_PAUSE_MS = 50;
 
 const urlOf = ({ address }: ProcessMember): string => `https://${address}`;
 
-describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, () => {
+describe(`a cluster of the previous release, ${PREVIOUS}, with TLS, users and a backup`, () => {
   const programs = new Programs();
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-upgrade-'));
   const file = (name: string): Buffer => readFileSync(path.join(dir, name));
@@ -38,6 +39,8 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
   const writers: SteadyWriter[] = [];
   /** The previous release's client comes first, then the present one. */
   const counters: Counters[] = [];
+  const queues: BusyQueue[] = [];
+  const backup = { QUORATE_BACKUP_URL: `file://${dir}/backup` };
   let cluster: ProcessCluster;
   let agent: Agent;
 
@@ -127,6 +130,7 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       }
     }
     for (const { wrongSums } of counters) assert.deepEqual(wrongSums, []);
+    for (const queue of queues) await queue.check();
     const files = ['--cert', path.join(dir, 'root.crt'), '--key', path.join(dir, 'root.key')];
     const env = { QUORATE_CACERT: path.join(dir, 'ca.crt'), QUORATE_ENDPOINTS: cluster.members.map(urlOf).join() };
     const { out, err } = await quorate(['check', ...files], env);
@@ -137,7 +141,8 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
     const words = 'certificates node1 node2 node3 --client app --client root --host 127.0.0.1'.split(' ');
     const made = await quorate([...words, '--dir', dir]);
     assert.equal(made.code, 0, made.err);
-    const env = { ...STEADY_ENV, QUORATE_TLS_DIR: dir, QUORATE_ROOT_CERTIFICATE: 'true' };
+    mkdirSync(path.join(dir, 'backup'));
+    const env = { ...STEADY_ENV, ...backup, QUORATE_TLS_DIR: dir, QUORATE_ROOT_CERTIFICATE: 'true' };
     agent = new Agent({ ...tls('root'), keepAlive: true });
     cluster = await programs.cluster([PREVIOUS, PREVIOUS, PREVIOUS], env);
     for (const member of cluster.members) member.start();
@@ -152,15 +157,17 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
     } finally {
       await root.close();
     }
+    const handled: string[] = [];
     for (const open of [await programs.connectOf(PREVIOUS), connect]) {
       const store = await open({ endpoints: cluster.members.map(urlOf), tls: tls('app'), auth: APP_USER });
       writers.push(new SteadyWriter(store.client, `app/written/${stores.push(store)}/`, IDLE_PAUSE_MS));
       counters.push(new Counters(store.kv, `app/counted/${stores.length}/`, 1, COUNTER_PAUSE_MS));
+      queues.push(new BusyQueue(store, `app/orders/${stores.length}/`, handled));
     }
   });
 
   after(async () => {
-    await Promise.all([...writers, ...counters].map((writer) => writer.stop()));
+    await Promise.all([...writers, ...counters, ...queues].map((writer) => writer.stop()));
     await Promise.allSettled(stores.map((store) => store.close()));
     agent?.destroy();
     await cluster?.stop();
@@ -203,5 +210,15 @@ describe(`a cluster of the previous release, ${PREVIOUS}, with TLS and users`, (
       await ready(member, 'present');
     }
     await isSound(VERSIONS.highest);
+  });
+
+  it('has continued its backup throughout', async () => {
+    await Promise.all([...writers, ...counters, ...queues].map((writer) => writer.stop()));
+    const { revision } = await (stores[0] as ClientStore).kv.put('app/last', '');
+    const restore = ['backup', 'restore', '--revision', String(revision), '--dry-run'];
+    await cluster.waitFor(async () => (await quorate(restore, backup)).code === 0, 'the last write is in the backup');
+    await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+    const { code, out, err } = await quorate(['backup', 'verify', '--all'], backup);
+    assert.equal(code, 0, out + err);
   });
 });
