@@ -36,7 +36,7 @@ const OPTIONS = {
   'write-costs': FLAG,
 };
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
-const PROCESSES = availableParallelism() + 2;
+const PROCESSES = availableParallelism() + 1;
 const LIMITS: Limits = { fileMs: 900_000, exitMs: 120_000 };
 const COSTLIEST = 10;
 const PROGRESS_MS = { quick: 10_000, other: 60_000 };
