@@ -1,5 +1,6 @@
 /** Helpers that query a running cluster through etcd's API and check the machine for required tools. */
 import { execFileSync } from 'node:child_process';
+import { existsSync, readFileSync } from 'node:fs';
 import os from 'node:os';
 import path from 'node:path';
 import { RangeRequest, RangeResponse, StatusRequest, StatusResponse } from '@quorate/proto';
@@ -116,7 +117,7 @@ export async function withCluster<T>(
   }
 }
 
-/** Installs h2load and an optimized etcd into the checkout, unless the variable ETCD is set. Throws if either program does not run. */
+/** Installs h2load and an optimized etcd into the checkout, unless the variable ETCD is set. Throws if either program is unfit. */
 export function requireTools(): void {
   const installer = path.join(ROOT, 'tools', 'install-test-tools.sh');
   if (!process.env['ETCD']) execFileSync('sh', [installer, 'benchmarks'], { cwd: ROOT, stdio: ['ignore', 2, 2] });
@@ -130,6 +131,9 @@ export function requireTools(): void {
       });
     }
   }
+  // The tests build their etcd without optimization, which would flatter Quorate.
+  if (existsSync(ETCD) && /\nbuild\t-gcflags=.*-N\b/.test(readFileSync(ETCD, 'latin1')))
+    throw new Error(`${ETCD} was built without optimization: set ETCD to the path of a release`);
 }
 
 export function machine(): string {

@@ -1,26 +1,28 @@
 /**
- * Measures how one Quorate member copes with a large store: its memory, a restart, a backup, a restore, and a second member that
- * catches up. Prints a table.
+ * Measures how one member copes with a large store, beside etcd: its memory and disk, restarts, a second member that catches up, a backup
+ * and a restore. Prints a table.
  *
  *     node bench/dist/etcd/large-data.js [--gigabytes 1]
  *
- * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs three times that much memory, and four times that much
- * disk.
+ * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs seven times that much memory and disk.
  */
 import { execFile } from 'node:child_process';
-import { fileURLToPath } from 'node:url';
+import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
-import { MemberAddRequest, MemberRemoveRequest, RangeRequest } from '@quorate/proto';
+import { MemberAddRequest, MemberRemoveRequest } from '@quorate/proto';
+import { programOf } from '../jobs/quorate.js';
 import { bulkFill, KEY_BYTES, spreadKey, VALUE } from '../load/fill.js';
-import { leaderMember, machine, POLL_MS, serves, statusOf, untilDone } from './cluster.js';
-import { System, type SystemMember } from './systems.js';
-
-const QUORATE = fileURLToPath(new URL('../../../packages/server/dist/programs/quorate.js', import.meta.url));
+import { machine, POLL_MS, requireTools, serves, statusOf, untilDone, versionOf, withCluster } from './cluster.js';
+import { positive } from './options.js';
+import { table } from './report.js';
+import { shown } from './statistics.js';
+import { ETCD, ROOT, residentBytes, SYSTEMS, type System, type SystemMember } from './systems.js';
 
 const { values } = parseArgs({ options: { gigabytes: { type: 'string', default: '1' } } });
-const gigabytes = Number(values.gigabytes);
-if (!(gigabytes > 0)) throw new Error('--gigabytes needs a positive number');
+const gigabytes = positive('gigabytes', values.gigabytes);
 const keys = Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length));
+/** The cells of each row, in the order of SYSTEMS. */
+const rows = new Map<string, string[]>();
 
 /** Starts the member, and waits until it serves the last key. */
 async function startUp(member: SystemMember, state?: 'existing'): Promise<void> {
@@ -40,45 +42,76 @@ async function remove(member: SystemMember, leader: SystemMember): Promise<void>
   member.wipe();
 }
 
-async function snapshot(...args: string[]): Promise<void> {
-  await promisify(execFile)(process.execPath, [QUORATE, 'snapshot', ...args]);
+/** Runs a `snapshot` command of the system's own tools. */
+async function snapshot({ name }: System, verb: 'save' | 'restore', ...args: string[]): Promise<void> {
+  const run = promisify(execFile);
+  const words = ['snapshot', verb, ...args];
+  if (name === 'quorate') await run(process.execPath, [programOf(ROOT, 'quorate'), ...words]);
+  else await run(path.join(path.dirname(ETCD), verb === 'save' ? 'etcdctl' : 'etcdutl'), words);
 }
 
-async function printTime(step: string, work: () => Promise<void>): Promise<void> {
+function note(row: string, cell: string): void {
+  console.error(`${row}: ${cell}`);
+  rows.set(row, [...(rows.get(row) ?? []), cell]);
+}
+
+async function noteTime(step: string, work: () => Promise<void>): Promise<void> {
   const begunMs = performance.now();
   await work();
-  console.log(`| ${step}, s per GB | ${((performance.now() - begunMs) / 1000 / gigabytes).toFixed(1)} |`);
+  note(`${step}, s`, shown((performance.now() - begunMs) / 1000, 1));
 }
 
-function printMemory(when: string, member: SystemMember): void {
-  console.log(`| memory ${when}, GB per GB | ${(member.usage().residentBytes / 1e9 / gigabytes).toFixed(2)} |`);
+/** etcd maps its database file, and the kernel can take those pages back. The figure in brackets leaves them out. */
+function noteMemory(when: string, { pid }: SystemMember): void {
+  const [all, own] = [residentBytes(pid), residentBytes(pid, 'RssAnon')];
+  note(`memory ${when}, GB`, `${shown(all / 1e9, 1)} (${shown(own / 1e9, 1)})`);
 }
 
-const system = await System.create('quorate', { size: 2 });
-try {
-  console.log(`${machine()}, Node.js ${process.version}\n\n| | ${gigabytes} GB |\n|---|---|`);
-  system.start();
-  const member = await leaderMember(system);
+async function measure(system: System, member: SystemMember): Promise<void> {
   const second = system.members.find((other) => other !== member) as SystemMember;
-  const backup = `${member.folder}.backup`;
+  const peaks: number[] = [];
+  const stop = (signal: NodeJS.Signals): Promise<void> => {
+    peaks.push(residentBytes(member.pid, 'VmHWM'));
+    return member.stop(signal);
+  };
   await remove(second, member);
-  await printTime('fill', () => bulkFill(member.origin, keys));
-  printMemory('when filled', member);
-  await member.stop('SIGKILL');
-  await printTime('restart after kill -9', () => startUp(member));
-  printMemory('after the restart', member);
-  await untilDone(member.origin, '/etcdserverpb.KV/Range', RangeRequest.encode({ key: spreadKey(0) }));
-  await printTime('save a backup', () => snapshot('save', backup, '--endpoint', member.origin));
-  await member.stop('SIGKILL');
-  member.wipe();
-  const cluster = ['--name', member.name, '--initial-cluster', `${member.name}=${member.peerUrl}`];
-  await printTime('restore', () => snapshot('restore', backup, '--data-dir', member.folder, ...cluster));
-  await printTime('first start after the restore', () => startUp(member));
-  printMemory('after that start', member);
+  await noteTime('fill', () => bulkFill(member.origin, keys));
+  noteMemory('when filled', member);
+  note('data directory when filled, GB', shown(member.diskBytes() / 1e9, 1));
+  await stop('SIGKILL');
+  await noteTime('restart after `kill -9`', () => startUp(member));
+  noteMemory('after the restart', member);
+
   const learner = MemberAddRequest.encode({ peerURLs: [second.peerUrl], isLearner: true });
   await untilDone(member.origin, '/etcdserverpb.Cluster/MemberAdd', learner);
-  await printTime('a new member catches up', () => startUp(second, 'existing'));
-  printMemory('of the new member', second);
-} finally {
-  await system.destroy();
+  await noteTime('a new member catches up', () => startUp(second, 'existing'));
+  noteMemory('of the new member', second);
+  peaks.push(residentBytes(second.pid, 'VmHWM'));
+  await remove(second, member);
+  await stop('SIGTERM');
+  await noteTime('restart after `SIGTERM`', () => startUp(member));
+
+  const backup = `${member.folder}.backup`;
+  const endpoint = [system.name === 'etcd' ? '--endpoints' : '--endpoint', member.origin];
+  await noteTime('save a backup file', () => snapshot(system, 'save', backup, ...endpoint));
+  await stop('SIGKILL');
+  member.wipe();
+  const cluster = ['--name', member.name, '--initial-cluster', `${member.name}=${member.peerUrl}`];
+  if (system.name === 'etcd') cluster.push('--initial-advertise-peer-urls', member.peerUrl);
+  await noteTime('restore it, and start', async () => {
+    await snapshot(system, 'restore', backup, '--data-dir', member.folder, ...cluster);
+    await startUp(member);
+  });
+  await stop('SIGKILL');
+  note('most memory of a member at any time, GB', shown(Math.max(...peaks) / 1e9, 1));
 }
+
+requireTools();
+for (const name of SYSTEMS) await withCluster(name, { size: 2 }, measure);
+console.log(`${machine()}, Node.js ${process.version}, ${versionOf(ETCD)}\n`);
+console.log(
+  table(
+    [`${gigabytes} GB`, 'etcd', 'Quorate'],
+    Array.from(rows, ([row, cells]) => [row].concat(cells)),
+  ),
+);

@@ -97,7 +97,7 @@ async function inTurns(sides: readonly Side[], seconds: number): Promise<LoneFig
     name: side.name,
     putMs: median(put),
     readMs: median(read),
-    residentMB: median(side.pids.map(residentBytes)) / 1e6,
+    residentMB: median(side.pids.map((pid) => residentBytes(pid))) / 1e6,
   }));
 }
 

@@ -37,10 +37,10 @@ export interface Usage {
   readonly residentBytes: number;
 }
 
-/** Resident memory of a process, read from /proc. */
-export function residentBytes(pid: number): number {
-  const [, kibibytes = '0'] = /VmRSS:\s+(\d+) kB/.exec(readFileSync(`/proc/${pid}/status`, 'latin1')) ?? [];
-  return Number(kibibytes) * 1024;
+/** Reads one of a process's figures of memory from /proc: all that is resident, its peak, or the part that no file backs. */
+export function residentBytes(pid: number, field: 'VmRSS' | 'VmHWM' | 'RssAnon' = 'VmRSS'): number {
+  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+  return Number(new RegExp(`${field}:\\s+(\\d+) kB`).exec(status)?.[1] ?? 0) * 1024;
 }
 
 /** How clients reach the members of one system. */

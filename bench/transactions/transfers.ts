@@ -11,6 +11,7 @@ import { type ChildProcess, fork } from 'node:child_process';
 import { once } from 'node:events';
 import { parseArgs } from 'node:util';
 import { EtcdServers } from '@quorate/testkit';
+import { requireTools } from '../etcd/cluster.js';
 import { positive } from '../etcd/options.js';
 import { median, medianAndRange, shown } from '../etcd/statistics.js';
 import { ETCD, ROOT } from '../etcd/systems.js';
@@ -64,7 +65,10 @@ try {
       [process.execPath, programOf(checkout, 'quorate-etcd')],
       checkout,
     );
-  if (!values['no-etcd']) await start('etcd with etcd3', [ETCD], '');
+  if (!values['no-etcd']) {
+    requireTools();
+    await start('etcd with etcd3', [ETCD], '');
+  }
   console.log(
     "| load | system | a second | µs of the client's CPU for each | runs for each transfer |\n|---|---|--:|--:|--:|",
   );

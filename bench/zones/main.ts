@@ -78,7 +78,7 @@ async function roundTripMs(): Promise<number> {
   return tookMs;
 }
 
-if (!process.env['ETCD']) requireTools();
+requireTools();
 try {
   console.log(
     `${machine()}; Node.js ${process.version}; ${versionOf(ETCD)}; a round trip takes ${shown(await roundTripMs(), 1)} ms\n`,
