@@ -103,7 +103,7 @@ const TOGETHER_MS_MAX = 1_000;
  * Whether a check looks like the second of two fixed limits: its period differs from the earlier check's by a fifth or more, although
  * hardly any time has passed. A countdown can look so only at its last four steps.
  */
-function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
+export function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
   const gapMs = Math.abs(earlierMs - periodMs);
   return gapMs * 5 >= Math.max(earlierMs, periodMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
 }

@@ -17,6 +17,7 @@ import {
   arePeriodsApart,
   BUCKET_KEY,
   continuesCountdown,
+  isSecondLimit,
   periodPrefix,
   periodPrefixIn,
   periodsRange,
@@ -124,7 +125,7 @@ async function checkHere(
   left: () => Bounds,
 ): Promise<RateLimitResult> {
   for (;;) {
-    const { window, condition } = await windowOf(store, prefix, count, ttlMs, left);
+    const { window, condition, beside = [] } = await windowOf(store, prefix, count, ttlMs, left);
     // Ignore the slots that are left over from a time when the limit was higher.
     const taken = window.slots.filter(({ number }) => number < count);
     const free = count - taken.length - window.unlisted;
@@ -135,7 +136,9 @@ async function checkHere(
     for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
       if (occupied <= slot) slot += 1;
     }
-    const isTaken = await take(store, `${window.prefix}${slot}`, count, ttlMs, condition, left());
+    const isFixed = await followsShorterLimit(store, beside, count, ttlMs, left());
+    const value = `${ttlMs}${isFixed ? '' : countMark(count)}`;
+    const isTaken = await take(store, `${window.prefix}${slot}`, value, ttlMs, condition, left());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
 }
@@ -184,6 +187,10 @@ function periodOf({ value }: KeyValue): number {
   return Number(textOf(value));
 }
 
+function withCount(slots: readonly KeyValue[], count: number): readonly KeyValue[] {
+  return slots.filter((slot) => textOf(slot.value).endsWith(countMark(count)) && Number.isSafeInteger(periodOf(slot)));
+}
+
 /** Whether a check continues a countdown whose calls have these slots. */
 async function isCountdown(
   store: BasicStore,
@@ -192,27 +199,51 @@ async function isCountdown(
   ttlMs: number,
   call: CallOptions,
 ): Promise<boolean> {
-  const [longest] = slots
-    .filter((slot) => textOf(slot.value).endsWith(countMark(count)) && Number.isSafeInteger(periodOf(slot)))
-    .toSorted((one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision);
+  const [longest] = withCount(slots, count).toSorted(
+    (one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision,
+  );
   if (longest === undefined) return false;
   const { remainingSeconds } = await store.leases.timeToLive(longest.lease, call);
   // The store rounds down, so a slot with 0 seconds still counts.
   return continuesCountdown(ttlMs, periodOf(longest), remainingSeconds * 1000 + 1);
 }
 
+/** Whether a shorter limit with this count has just taken one of the slots. It must not pass for this limit's countdown later. */
+async function followsShorterLimit(
+  store: BasicStore,
+  slots: readonly KeyValue[],
+  count: number,
+  ttlMs: number,
+  call: CallOptions,
+): Promise<boolean> {
+  const [newest] = withCount(slots, count)
+    .filter((slot) => periodOf(slot) < ttlMs)
+    .toSorted((one, other) => other.modRevision - one.modRevision);
+  if (newest === undefined) return false;
+  const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(newest.lease, call);
+  return isSecondLimit(ttlMs, periodOf(newest), (grantedSeconds - remainingSeconds - 1) * 1000);
+}
+
 function remains({ key, value }: KeyValue): Condition {
   return when.value(key, '=', value);
 }
 
-/** Finds the window of a period, and the condition under which that choice still holds. */
+interface ChosenWindow {
+  readonly window: SlidingWindow;
+  /** The condition under which the choice still holds. */
+  readonly condition: Condition;
+  /** Slots of all the name's periods, if the window is the period's own. */
+  readonly beside?: readonly KeyValue[];
+}
+
+/** Finds the window of a period. */
 async function windowOf(
   store: BasicStore,
   prefix: string,
   count: number,
   ttlMs: number,
   left: () => Bounds,
-): Promise<{ readonly window: SlidingWindow; readonly condition: Condition }> {
+): Promise<ChosenWindow> {
   const plain = await readWindow(store, prefix, count, left);
   const [first] = plain.slots;
   // The empty slots of the oldest clients count for any period.
@@ -224,8 +255,9 @@ async function windowOf(
       ? await readWindow(store, at, count, left)
       : { prefix: at, slots: slotsAmong(others.keyValues, at), unlisted: 0 };
   const own = await read(periodPrefix(prefix, ttlMs));
+  const beside = [...plain.slots, ...others.keyValues];
   const [ownFirst] = own.slots;
-  if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst) };
+  if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst), beside };
   for (const at of new Set([
     prefix,
     ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
@@ -234,7 +266,7 @@ async function windowOf(
     if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, left())))
       return { window: at === prefix ? plain : await read(at), condition: remains(slots[0]) };
   }
-  if (first !== undefined) return { window: own, condition: remains(first) };
+  if (first !== undefined) return { window: own, condition: remains(first), beside };
   return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
 }
 
@@ -256,7 +288,7 @@ async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: Ca
 async function take(
   store: BasicStore,
   key: string,
-  count: number,
+  value: string,
   ttlMs: number,
   condition: Condition,
   call: CallOptions,
@@ -265,7 +297,7 @@ async function take(
     const { succeeded } = await store
       .txn()
       .when(when.absent(key), condition)
-      .do(op.put(key, `${ttlMs}${countMark(count)}`, { ttlMs }))
+      .do(op.put(key, value, { ttlMs }))
       .commit(call);
     return succeeded;
   } catch (error) {

@@ -287,6 +287,24 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
+  test(`${way}: two fixed limits with one count allow what they would under two names`, async (t) => {
+    for (const periods of [
+      [60_000, 120_000],
+      [120_000, 60_000],
+      [10_000, 60_000],
+    ]) {
+      const { clock, allows } = limited(t);
+      for (let call = 0; call < 60; call++) {
+        await clock.advance(1_700 + ((call * 37) % 70) * 1_000);
+        for (const perMs of periods) {
+          const isAllowed = await allows(`alone ${perMs}`, 2, perMs);
+          assert.equal(await allows('both', 2, perMs), isAllowed, `call ${call}: ${perMs} of ${periods.join()}`);
+          if (!isAllowed) break;
+        }
+      }
+    }
+  });
+
   test(`${way}: a fixed limit is not taken for the countdown of a longer one`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));

@@ -50,11 +50,7 @@ export function updateOf(
     const computation = undefined;
     const update =
       change === 'TAKE_SLOT' ? { computation, ttlMs, slots: count } : { computation, ttlMs, tokens: count };
-    return {
-      lease: change === 'TAKE_SLOT' ? slotLease(newLeaseId(), count) : newLeaseId(),
-      ignoreLease: false,
-      update,
-    };
+    return { lease: slotLease(newLeaseId(), count), ignoreLease: false, update };
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId(ttlMs);

@@ -5,7 +5,8 @@
  *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
  *
  * A countdown has a new period at each step, and stays at the keys with which it began. It differs from a second limit in that it has the
- * count of the earlier calls, and ends when they do.
+ * count of the earlier calls, and ends when they do. "5 a minute" would look like the last step of "5 an hour", so a check that
+ * directly follows a shorter one with its count does not record that count.
  *
  * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
@@ -14,6 +15,7 @@ import {
   arePeriodsApart,
   BUCKET_KEY,
   continuesCountdown,
+  isSecondLimit,
   numberIn,
   periodPrefix,
   periodPrefixIn,
@@ -33,7 +35,7 @@ import {
   type PutOperation,
   type PutUpdate,
 } from '../model/types.js';
-import { recordsCount, slotLease } from './take-slot.js';
+import { recordsCount, slotLease, withoutCount } from './take-slot.js';
 import { bucketPeriod, storedBucket } from './take-token.js';
 
 /** Most periods of a name, and most keys of a window, that the search for a countdown visits. */
@@ -70,11 +72,24 @@ function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
   const prefix = key.slice(0, key.length - suffix.length);
   if (!key.endsWith(suffix) || !mayKeepIndex(prefix)) return put;
   const chosen = periodKey(state, prefix, suffix, update);
-  // A slot's lease id records the count, so only 52 of its bits are random. Among a million slots, one check in five billion draws an id
+  const isFixed = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
+  let lease = isFixed ? withoutCount(put.lease) : put.lease;
+  // A check's lease id records the count, so only 52 of its bits are random. Among a million slots, one check in five billion draws an id
   // that is in use. That check would fail, so it gets another id.
-  const isTaken = update.slots !== undefined && state.store.keyspace.leases.get(put.lease) !== undefined;
-  if (isTaken) return { ...put, key: chosen, lease: slotLease(put.lease, update.slots) };
-  return chosen === key ? put : { ...put, key: chosen };
+  if (state.store.keyspace.leases.has(lease)) lease = slotLease(lease, update.slots ?? update.tokens ?? 0);
+  return chosen === key && lease === put.lease ? put : { ...put, key: chosen, lease };
+}
+
+/** Whether a limit of the name with the same count and a shorter period has just been checked. */
+function followsShorterLimit(state: LimitState, prefix: Key, suffix: string, check: PutUpdate): boolean {
+  const own = periodPrefix(prefix, check.ttlMs);
+  return [prefix, ...periodPrefixes(state.store.keyspace, prefix)]
+    .filter((other) => other !== own)
+    .flatMap((other) => allowedCalls(state, other + suffix, check).concat(pendingCall(state, other + suffix, check)))
+    .some(
+      ({ periodMs, endMs }) =>
+        periodMs < check.ttlMs && isSecondLimit(check.ttlMs, periodMs, state.nowMs() - endMs + periodMs),
+    );
 }
 
 function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpdate): Key {
@@ -125,15 +140,13 @@ function findsLiveKey(cursor: Cursor): boolean {
 }
 
 /** Whether the check continues a countdown whose calls are at `key`. */
-function isCountdownAt(state: LimitState, key: Key, { ttlMs, slots, tokens }: PutUpdate): boolean {
-  const calls = slots === undefined ? bucketCalls(state, key, tokens) : windowCalls(state, key, slots);
+function isCountdownAt(state: LimitState, key: Key, check: PutUpdate): boolean {
+  const calls = allowedCalls(state, key, check);
   // A pending check may yet be refused, so it counts only in place of allowed calls.
-  const pending = calls.some(({ endMs }) => endMs > state.nowMs()) ? undefined : state.pending?.(key);
-  if (pending !== undefined && pending.slots === slots && pending.tokens === tokens)
-    calls.push({ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs });
+  if (!calls.some(({ endMs }) => endMs > state.nowMs())) calls.push(...pendingCall(state, key, check));
   if (calls.length === 0) return false;
   const longestMs = Math.max(...calls.map(({ periodMs }) => periodMs));
-  return continuesCountdown(ttlMs, longestMs, Math.max(...calls.map(({ endMs }) => endMs)) - state.nowMs());
+  return continuesCountdown(check.ttlMs, longestMs, Math.max(...calls.map(({ endMs }) => endMs)) - state.nowMs());
 }
 
 interface EarlierCall {
@@ -142,10 +155,22 @@ interface EarlierCall {
   readonly endMs: number;
 }
 
+function allowedCalls(state: LimitState, key: Key, { slots, tokens }: PutUpdate): EarlierCall[] {
+  return slots === undefined ? bucketCalls(state, key, tokens) : windowCalls(state, key, slots);
+}
+
+/** Returns the key's check that is not applied yet, if it has this check's count. */
+function pendingCall(state: LimitState, key: Key, { slots, tokens }: PutUpdate): EarlierCall[] {
+  const pending = state.pending?.(key);
+  if (pending === undefined || pending.slots !== slots || pending.tokens !== tokens) return [];
+  return [{ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs }];
+}
+
 /** Returns the last call that a bucket has allowed, if it had this count. */
 function bucketCalls({ store }: LimitState, key: Key, count: number | undefined): EarlierCall[] {
   const bucket = storedBucket(store.keyspace, key);
   if (bucket === undefined || Number(bucket.tokens) !== count) return [];
+  if (withoutCount(bucket.lease.lease) === bucket.lease.lease) return [];
   const [lease, periodMs] = [store.lease(bucket.lease.lease), Number(bucket.ms)];
   return lease?.ttlMs === undefined ? [] : [{ periodMs, endMs: lease.deadlineMs - lease.ttlMs + periodMs }];
 }

@@ -26,11 +26,16 @@ const COUNT_BITS = 10n;
 const COUNT_MODULUS = 1_021;
 
 /**
- * Makes a slot's lease id from a random one. The id records the limit's count for limit-periods.ts. The slot's value cannot, because
- * members of every release must compute the same value, whereas the id comes with the command.
+ * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-periods.ts. A slot's value
+ * cannot, because members of every release must compute the same value, whereas the id comes with the command.
  */
 export function slotLease(random: LeaseId, count: number): LeaseId {
   return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
+}
+
+/** Removes the count from a lease id, so that no countdown continues this call. */
+export function withoutCount(lease: LeaseId): LeaseId {
+  return (lease >> COUNT_BITS) << COUNT_BITS;
 }
 
 export function recordsCount(lease: LeaseId, count: number): boolean {
