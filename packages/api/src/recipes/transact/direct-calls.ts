@@ -87,7 +87,9 @@ export class DirectCalls {
     if (guarded === undefined || !(this.#hasNested || this.#hasUnwatchedRun)) return;
     const cause = `a transaction's function has read ${textOfId(guarded.start)}, so a write past tx would fail its commit`;
     const doubt = this.#runs > 1 ? ', but an earlier run of the function may have made it' : '';
-    throw invalid(`${cause}. This write was not sent${doubt}: ${ADVICE}`);
+    throw invalid(
+      `${cause}. This write was not sent${doubt}: ${ADVICE}. If it should commit alone, read with guard: false`,
+    );
   }
 
   #notice(request: MessageInit<TxnRequest>, reads: ReadSet): ReturnType<Observer['notice']> {
