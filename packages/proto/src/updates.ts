@@ -99,13 +99,18 @@ const SKEW_MS_MAX = 5_000;
 /** Most milliseconds between the checks of one call that has two limits. */
 const TOGETHER_MS_MAX = 1_000;
 
+/** Whether two periods differ by less than a fifth, as the early steps of a countdown do. */
+export function arePeriodsNear(oneMs: number, otherMs: number): boolean {
+  return Math.abs(oneMs - otherMs) * 5 < Math.max(oneMs, otherMs);
+}
+
 /**
  * Whether a check looks like the second of two fixed limits: its period differs from the earlier check's by a fifth or more, although
  * hardly any time has passed. A countdown can look so only at its last four steps.
  */
 export function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
   const gapMs = Math.abs(earlierMs - periodMs);
-  return gapMs * 5 >= Math.max(earlierMs, periodMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
+  return !arePeriodsNear(periodMs, earlierMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
 }
 
 function commonDivisor(one: number, other: number): number {

@@ -15,6 +15,7 @@
  */
 import {
   arePeriodsApart,
+  arePeriodsNear,
   BUCKET_KEY,
   continuesCountdown,
   isSecondLimit,
@@ -68,6 +69,8 @@ const LISTED_MAX = 64;
  * slots to find a free one.
  */
 const SPARSE = 0.75;
+/** The count that the longer of two fixed limits records. Only a near period continues such a call as a countdown. */
+const FIXED = 0;
 
 const NO_ROOM =
   "rate limits may take half of the room that other data leaves, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
@@ -137,7 +140,7 @@ async function checkHere(
       if (occupied <= slot) slot += 1;
     }
     const isFixed = await followsShorterLimit(store, beside, count, ttlMs, left());
-    const value = `${ttlMs}${isFixed ? '' : countMark(count)}`;
+    const value = `${ttlMs}${countMark(isFixed ? FIXED : count)}`;
     const isTaken = await take(store, `${window.prefix}${slot}`, value, ttlMs, condition, left());
     if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
   }
@@ -199,7 +202,8 @@ async function isCountdown(
   ttlMs: number,
   call: CallOptions,
 ): Promise<boolean> {
-  const [longest] = withCount(slots, count).toSorted(
+  const near = withCount(slots, FIXED).filter((slot) => arePeriodsNear(periodOf(slot), ttlMs));
+  const [longest] = [...withCount(slots, count), ...near].toSorted(
     (one, other) => periodOf(other) - periodOf(one) || other.modRevision - one.modRevision,
   );
   if (longest === undefined) return false;

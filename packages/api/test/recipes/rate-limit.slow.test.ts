@@ -305,6 +305,15 @@ for (const way of ['sliding-window', 'token-bucket', 'checked by the client'] as
     }
   });
 
+  test(`${way}: a countdown's round counts its first calls, though they directly follow the last round's`, async (t) => {
+    const { clock, allows } = limited(t);
+    assert.ok(await allows('daily', 1, 1_000));
+    await clock.advance(400);
+    assert.ok(await allows('daily', 1, 86_400_000));
+    await clock.advance(2_000);
+    assert.equal(await allows('daily', 1, 86_398_000), false);
+  });
+
   test(`${way}: a fixed limit is not taken for the countdown of a longer one`, async (t) => {
     const { clock, allows } = limited(t);
     assert.ok((await allows('same count', 1, 60_000)) && (await allows('same count', 1, 1_000)));

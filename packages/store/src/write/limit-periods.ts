@@ -6,13 +6,15 @@
  *
  * A countdown has a new period at each step, and stays at the keys with which it began. It differs from a second limit in that it has the
  * count of the earlier calls, and ends when they do. "5 a minute" would look like the last step of "5 an hour", so a check that
- * directly follows a shorter one with its count does not record that count.
+ * directly follows a shorter one with its count is marked as fixed. Only a near period continues it, because a countdown's new round
+ * begins in the same way.
  *
  * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
  */
 import {
   arePeriodsApart,
+  arePeriodsNear,
   BUCKET_KEY,
   continuesCountdown,
   isSecondLimit,
@@ -72,8 +74,8 @@ function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
   const prefix = key.slice(0, key.length - suffix.length);
   if (!key.endsWith(suffix) || !mayKeepIndex(prefix)) return put;
   const chosen = periodKey(state, prefix, suffix, update);
-  const isFixed = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
-  let lease = isFixed ? withoutCount(put.lease) : put.lease;
+  const isSecond = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
+  let lease = isSecond ? withoutCount(put.lease) : put.lease;
   // A check's lease id records the count, so only 52 of its bits are random. Among a million slots, one check in five billion draws an id
   // that is in use. That check would fail, so it gets another id.
   if (state.store.keyspace.leases.has(lease)) lease = slotLease(lease, update.slots ?? update.tokens ?? 0);
@@ -155,8 +157,12 @@ interface EarlierCall {
   readonly endMs: number;
 }
 
-function allowedCalls(state: LimitState, key: Key, { slots, tokens }: PutUpdate): EarlierCall[] {
-  return slots === undefined ? bucketCalls(state, key, tokens) : windowCalls(state, key, slots);
+function isFixed(lease: LeaseId): boolean {
+  return withoutCount(lease) === lease;
+}
+
+function allowedCalls(state: LimitState, key: Key, { slots, tokens, ttlMs }: PutUpdate): EarlierCall[] {
+  return slots === undefined ? bucketCalls(state, key, tokens, ttlMs) : windowCalls(state, key, slots, ttlMs);
 }
 
 /** Returns the key's check that is not applied yet, if it has this check's count. */
@@ -167,24 +173,25 @@ function pendingCall(state: LimitState, key: Key, { slots, tokens }: PutUpdate):
 }
 
 /** Returns the last call that a bucket has allowed, if it had this count. */
-function bucketCalls({ store }: LimitState, key: Key, count: number | undefined): EarlierCall[] {
+function bucketCalls({ store }: LimitState, key: Key, count: number | undefined, ttlMs: number): EarlierCall[] {
   const bucket = storedBucket(store.keyspace, key);
   if (bucket === undefined || Number(bucket.tokens) !== count) return [];
-  if (withoutCount(bucket.lease.lease) === bucket.lease.lease) return [];
+  if (isFixed(bucket.lease.lease) && !arePeriodsNear(Number(bucket.ms), ttlMs)) return [];
   const [lease, periodMs] = [store.lease(bucket.lease.lease), Number(bucket.ms)];
   return lease?.ttlMs === undefined ? [] : [{ periodMs, endMs: lease.deadlineMs - lease.ttlMs + periodMs }];
 }
 
 /** Returns those of a window's first calls that had this count. */
-function windowCalls({ store }: LimitState, prefix: Key, count: number): EarlierCall[] {
+function windowCalls({ store }: LimitState, prefix: Key, count: number, ttlMs: number): EarlierCall[] {
   const { tree, record, versions } = store.keyspace;
   const cursor = new Cursor(tree.root, versions, slotRange(prefix), true);
   const calls: EarlierCall[] = [];
   for (let visited = 0; visited < VISITED_MAX && findsLiveKey(cursor); visited++, cursor.next()) {
     if (slotNumber(versions, cursor.version, prefix.length) === undefined) continue;
     record.read(cursor.version);
-    const lease = recordsCount(record.lease, count) ? store.lease(record.lease) : undefined;
-    if (lease?.ttlMs !== undefined) calls.push({ periodMs: lease.ttlMs, endMs: lease.deadlineMs });
+    const lease = recordsCount(record.lease, count) || isFixed(record.lease) ? store.lease(record.lease) : undefined;
+    if (lease?.ttlMs === undefined || (isFixed(lease.lease) && !arePeriodsNear(lease.ttlMs, ttlMs))) continue;
+    calls.push({ periodMs: lease.ttlMs, endMs: lease.deadlineMs });
   }
   return calls;
 }

@@ -33,7 +33,7 @@ export function slotLease(random: LeaseId, count: number): LeaseId {
   return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
 }
 
-/** Removes the count from a lease id, so that no countdown continues this call. */
+/** Removes the count from a lease id. That marks the call as one of the longer of two fixed limits. */
 export function withoutCount(lease: LeaseId): LeaseId {
   return (lease >> COUNT_BITS) << COUNT_BITS;
 }
