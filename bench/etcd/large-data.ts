@@ -88,8 +88,8 @@ async function measure(system: System, member: SystemMember): Promise<void> {
   noteMemory('of the new member', second);
   peaks.push(residentBytes(second.pid, 'VmHWM'));
   await remove(second, member);
-  await stop('SIGTERM');
-  await noteTime('restart after `SIGTERM`', () => startUp(member));
+  await noteTime('stop with `SIGTERM`', () => stop('SIGTERM'));
+  await noteTime('start after that', () => startUp(member));
 
   const backup = `${member.folder}.backup`;
   const endpoint = [system.name === 'etcd' ? '--endpoints' : '--endpoint', member.origin];
