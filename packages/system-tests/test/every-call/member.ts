@@ -2,7 +2,7 @@
  * A program that embeds a cluster member and calls public functions on request. Requests arrive on a socket next to the data directory.
  * Usage: `node member.js ORDERS.json --env-file FILE`.
  */
-import { ftruncateSync, mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
+import { mkdirSync, openSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { createServer } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -19,6 +19,8 @@ import type { Surface } from './public-types.js';
 /** Fuzzer settings that every member reads at startup. */
 export interface Orders {
   readonly seed: number;
+  /** Number of earlier restarts in this run, so that a restarted member makes other calls. */
+  readonly restarts: number;
   readonly surface: Surface;
   readonly endpoints: readonly string[];
 }
@@ -69,25 +71,23 @@ async function listenNowhere(): Promise<string> {
 }
 
 /** Creates a journal that writes each entry immediately, so that entries survive if this process is killed. */
-function journalIn(file: string): Journal & { restart(): void } {
+function journalIn(file: string): Journal {
   const descriptor = openSync(file, 'a');
-  ftruncateSync(descriptor);
   const line = (entry: unknown): void => void writeSync(descriptor, `${serialize(entry).toString('base64')}\n`);
   return {
     begin: (name, { command }) => line({ name, command }),
     end: (end) => line({ end }),
-    restart: () => ftruncateSync(descriptor),
   };
 }
 
-async function takeOrders(member: Member, { seed, surface, endpoints }: Orders): Promise<void> {
+async function takeOrders(member: Member, { seed, restarts, surface, endpoints }: Orders): Promise<void> {
   const { name } = member.cluster.status();
   const home = path.resolve(name);
   const scratch = `${home}.scratch`;
   rmSync(scratch, { recursive: true, force: true });
   mkdirSync(scratch);
   process.chdir(scratch);
-  const random = new SeededRandom(seed).stream(`${name} ${process.pid}`);
+  const random = new SeededRandom(seed).stream(`${name} ${restarts}`);
   const journal = journalIn(`${home}.journal`);
   let folders = 0;
   const about = {
@@ -111,7 +111,6 @@ async function takeOrders(member: Member, { seed, surface, endpoints }: Orders):
   const server = createServer((socket) => {
     createInterface({ input: socket }).on('line', (line) => {
       const { calls, atOnce, mayWrite } = JSON.parse(line) as Task;
-      journal.restart();
       void caller.run(calls, atOnce, mayWrite).then(() => {
         const { functions, ...counts } = caller.counts;
         const faults = [...caller.faults.values()].map(detailsOf);

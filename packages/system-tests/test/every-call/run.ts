@@ -2,7 +2,7 @@
  * Three member processes call every public function while being killed at random. At the end, and again after a restart, every member's
  * state must match a simple model.
  */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, truncateSync, writeFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -53,6 +53,8 @@ const KILL_WITHIN_MS = 5_000;
 const SETTLE_MS = 3_000;
 /** How long to wait for an exiting process to log its reason. */
 const LAST_WORDS_MS = 200;
+/** Timeout of a restart. The other members go on with their calls, which take CPU time and move the leadership. */
+const RESTART_MS = 120_000;
 const LOG_LINES = 40;
 
 export async function callEverything(options: RunOptions): Promise<RunResult> {
@@ -67,11 +69,13 @@ export async function callEverything(options: RunOptions): Promise<RunResult> {
 class Run {
   readonly #options: RunOptions;
   readonly #cluster: ProcessCluster;
+  readonly #surface = readSurface(PACKAGES);
   readonly #stores = new PossibleStores();
   readonly #result: RunResult = { calls: 0, taken: 0, refused: 0, writes: 0, kills: 0, functions: new Set() };
   readonly #faults = new Set<string>();
   /** The call counts that each member's process has reported so far. */
   readonly #reported = new Map<string, Pick<Report, 'calls' | 'taken' | 'refused'>>();
+  #restarts = 0;
 
   private constructor(options: RunOptions, cluster: ProcessCluster) {
     this.#options = options;
@@ -89,12 +93,6 @@ class Run {
       ],
       env: { SERVICE_RAFT_TIMEOUT: '5s', QUORATE_LOG_LEVEL: 'warn' },
     });
-    const orders: Orders = {
-      seed: options.seed,
-      surface: readSurface(PACKAGES),
-      endpoints: cluster.members.map(({ address }) => address),
-    };
-    writeFileSync(path.join(cluster.folder, ORDERS_FILE), JSON.stringify(orders));
     return new Run(options, cluster);
   }
 
@@ -107,8 +105,14 @@ class Run {
     do {
       const writer = random.pick(members);
       const victims = random.chance(KILL_CHANCE) ? random.pick([members, ...members.map((member) => [member])]) : [];
+      // The connections precede the kill. A later one could reach the restarted writer, whose journal has been read already.
+      const sockets = await Promise.all(members.map((member) => this.#connect(member)));
       const restarted = this.#kill(victims, random.integer(KILL_WITHIN_MS), writer);
-      await Promise.all(members.map((member) => this.#callAt(member, member === writer, victims.includes(member))));
+      await Promise.all(
+        members.map((member, at) =>
+          this.#callAt(member, sockets[at] as Socket, member === writer, victims.includes(member)),
+        ),
+      );
       if (!victims.includes(writer)) this.#followJournal(writer);
       await restarted;
       progress?.(
@@ -129,11 +133,18 @@ class Run {
   }
 
   async #restart(members: readonly ProcessMember[]): Promise<void> {
+    const orders: Orders = {
+      seed: this.#options.seed,
+      restarts: this.#restarts++,
+      surface: this.#surface,
+      endpoints: this.#cluster.members.map(({ address }) => address),
+    };
+    writeFileSync(path.join(this.#cluster.folder, ORDERS_FILE), JSON.stringify(orders));
     for (const member of members) {
       this.#reported.delete(member.name);
       member.start();
     }
-    await this.#cluster.waitReady();
+    await this.#cluster.waitReady(RESTART_MS);
   }
 
   /**
@@ -149,10 +160,10 @@ class Run {
     await this.#restart(victims);
   }
 
-  async #callAt(member: ProcessMember, mayWrite: boolean, mayEnd: boolean): Promise<void> {
+  async #callAt(member: ProcessMember, socket: Socket, mayWrite: boolean, mayEnd: boolean): Promise<void> {
     const { callsAtATime = CALLS_AT_A_TIME_DEFAULT } = this.#options;
     const task: Task = { calls: callsAtATime, atOnce: CALLS_AT_ONCE, mayWrite };
-    const report = await this.#ask(member, task);
+    const report = await this.#ask(socket, task);
     if (report === undefined) {
       if (mayEnd) return;
       await setTimeout(LAST_WORDS_MS);
@@ -167,15 +178,16 @@ class Run {
     for (const fault of report.faults) this.#faults.add(fault);
   }
 
-  /** Sends a task to a member and returns its report, or undefined if the process has exited. */
-  async #ask(member: ProcessMember, task: Task): Promise<Report | undefined> {
+  #connect(member: ProcessMember): Promise<Socket> {
     const file = path.join(this.#cluster.folder, `${member.name}.socket`);
-    const socket = await waitUntil(
-      async () => (member.isRunning ? await connected(file) : ('ended' as const)),
-      `${member.name} takes orders`,
-      { evidence: () => member.logText(LOG_LINES) },
-    );
-    if (socket === 'ended') return undefined;
+    return waitUntil(() => connected(file), `${member.name} takes orders`, {
+      evidence: () => member.logText(LOG_LINES),
+    });
+  }
+
+  /** Sends a task to a member and returns its report, or undefined if the process has exited. */
+  async #ask(socket: Socket, task: Task): Promise<Report | undefined> {
+    if (socket.destroyed) return undefined;
     try {
       socket.write(`${JSON.stringify(task)}\n`);
       for await (const line of createInterface({ input: socket })) return JSON.parse(line) as Report;
@@ -189,9 +201,11 @@ class Run {
     }
   }
 
-  /** Applies the writes from the member's journal to the store model, in order. */
+  /** Moves the writes from the member's journal to the store model, in order. */
   #followJournal({ name }: ProcessMember): void {
-    const lines = readFileSync(path.join(this.#cluster.folder, `${name}.journal`), 'utf8').split('\n');
+    const file = path.join(this.#cluster.folder, `${name}.journal`);
+    const lines = readFileSync(file, 'utf8').split('\n');
+    truncateSync(file);
     const entries = lines.slice(0, -1).map((line) => deserialize(Buffer.from(line, 'base64')) as Entry);
     for (const [index, entry] of entries.entries()) {
       if (!('command' in entry)) continue;
