@@ -37,7 +37,8 @@ const OPTIONS = {
 };
 /** Number of test processes that run at once. It exceeds the number of CPUs, because many tests wait for clusters and timers. */
 const PROCESSES = availableParallelism() + 1;
-const LIMITS: Limits = { fileMs: 900_000, exitMs: 120_000 };
+/** The longest file has taken eight minutes beside the others, and CI's machine may be half as fast. */
+const LIMITS: Limits = { fileMs: 1_800_000, exitMs: 120_000 };
 const COSTLIEST = 10;
 const PROGRESS_MS = { quick: 10_000, other: 60_000 };
 
