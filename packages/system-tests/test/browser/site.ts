@@ -5,7 +5,7 @@ import https from 'node:https';
 import path from 'node:path';
 import { json } from 'node:stream/consumers';
 import { type ClientStore, connect } from '@quorate/client';
-import { ProcessCluster, type ProcessMember, TestCa, waitUntil } from '@quorate/testkit';
+import { ProcessCluster, type ProcessMember, STEADY_ENV, TestCa, waitUntil } from '@quorate/testkit';
 import { shortLivedCommand } from '../processes/support.js';
 
 /** `secure` has TLS and users. */
@@ -34,7 +34,7 @@ export class Site {
     const cleanUps: (() => unknown)[] = [];
     const owner = { after: (cleanUp: () => void) => void cleanUps.push(cleanUp) };
     const ca = mode === 'secure' ? new TestCa(owner) : undefined;
-    const env = { ...(ca && secureSettings(ca)), ...settings };
+    const env = { ...STEADY_ENV, ...(ca && secureSettings(ca)), ...settings };
     const cluster = await ProcessCluster.create({ size: 3, command: shortLivedCommand, env });
     appendFileSync(path.join(cluster.folder, 'node3.env'), 'QUORATE_UI=read-only\n');
     const site = new Site(mode, cluster, ca?.pair.cert, cleanUps);

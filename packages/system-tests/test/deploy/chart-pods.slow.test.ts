@@ -4,7 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
-import { shortLived } from '@quorate/testkit';
+import { STEADY_ELECTION_MS, shortLived } from '@quorate/testkit';
 import { expectStatus } from '../processes/support.js';
 import { callerWith, MODES } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
@@ -15,6 +15,8 @@ import { CHART, DEPLOY, Tool } from './tools.js';
 
 /** Makes the cluster remove absent members after five seconds. The chart's default, ten minutes, is too long for a test. */
 const SOONER = ['--set', 'scaleDown.removeAbsentAfter=5s'];
+/** Keeps the leader through a stall, because each call is made only once. */
+const STEADY = ['--set', `extraEnvVars[0].name=QUORATE_ELECTION_TIMEOUT,extraEnvVars[0].value=${STEADY_ELECTION_MS}ms`];
 const BACKUPS = ['--set', 'backup.enabled=true,backup.keep=2'];
 const CONTINUOUS = [
   '--set',
@@ -155,7 +157,7 @@ async function survivesEverything(installed: Installed): Promise<void> {
 
 for (const mode of MODES) {
   test(`${mode}: a release is monitored, backed up and restored`, ON_LINUX, (t) =>
-    withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER], async (installed) => {
+    withRelease(t, [...VALUES[mode], ...BACKUPS, ...SOONER, ...STEADY], async (installed) => {
       await t.test('no pod needs a restart or warns of its settings', () => {
         const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
         assert.deepEqual(

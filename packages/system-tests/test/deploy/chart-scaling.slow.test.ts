@@ -1,7 +1,7 @@
 /** Scales and kills the chart's pods while clients write. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { underLoad, writesGoOn } from '../processes/support.js';
+import { membersOf, underLoad, writesGoOn } from '../processes/support.js';
 import { type Caller, callerWith } from './callers.js';
 import { type Installed, withRelease } from './installed.js';
 import { ON_LINUX } from './places.js';
@@ -16,6 +16,16 @@ async function loggedIn({ credentials: { tls, rootPassword: password }, cluster 
   return callerWith({ tls, token: (JSON.parse(answer.body) as { readonly token: string }).token });
 }
 
+/** The leader refuses a removal while a member that the majority needs is stalled, and an election leaves its outcome unknown. */
+async function remove(pods: Pods, name: string): Promise<void> {
+  const isRemoved = async (): Promise<boolean> => {
+    const members = await membersOf(pods.cluster.member('quorate-4'));
+    if (members.has(name)) await pods.exec('quorate-4', 'quorate', 'member', 'remove', name);
+    return true;
+  };
+  await pods.cluster.waitFor(isRemoved, `${name} is removed`, 60_000);
+}
+
 async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<void> {
   const clusterId = await pods.clusterId();
   // The scenario mostly waits for pods, and a faster load would only take their CPU time.
@@ -28,7 +38,7 @@ async function survivesScalingAndLosses({ pods, upgrade }: Installed): Promise<v
       for (const name of ['quorate-0', 'quorate-1']) {
         pods.kill(name, { losesVolume: true, staysAway: true });
         await writesGoOn(pods.cluster, workload);
-        await pods.exec('quorate-4', 'quorate', 'member', 'remove', name);
+        await remove(pods, name);
       }
       pods.kill('quorate-2', { losesVolume: true, staysAway: true });
       await writesGoOn(pods.cluster, workload);

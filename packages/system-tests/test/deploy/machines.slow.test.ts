@@ -9,7 +9,7 @@ import { chmodSync, chownSync, mkdirSync, readdirSync, readFileSync, writeFileSy
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { parseEnv } from 'node:util';
-import { ProcessCluster, shortLived } from '@quorate/testkit';
+import { ProcessCluster, STEADY_ENV, shortLived } from '@quorate/testkit';
 import { parse } from 'yaml';
 import { expectStatus, shortLivedCommand } from '../processes/support.js';
 import { type Caller, callerWith, keepsOut, MODES } from './callers.js';
@@ -74,7 +74,7 @@ for (const [mode, shell] of Object.entries(SHELLS)) {
       // Compose takes a variable without a value from the shell.
       const given = Object.entries(environment).map(([variable, text]) => [variable, text ?? shell[variable]]);
       const env = Object.fromEntries(given.filter(([, text]) => text !== undefined)) as Env;
-      const place = new Place(network, name, { '/data': path.join(cluster.folder, name) }, env);
+      const place = new Place(network, name, { '/data': path.join(cluster.folder, name) }, { ...env, ...STEADY_ENV });
       cluster.members.push(place.member(shortLivedCommand(), '/data', callerWith({ rootPassword })));
     }
     await keepsOut(cluster, rootPassword === undefined ? [] : [callerWith({})], () =>
@@ -135,7 +135,8 @@ for (const mode of MODES) {
     const [first, ...others] = NAMES.map((name) => {
       const own = parseEnv(values('Environment').join('\n').replaceAll('%H', name));
       const mounts = { [STATE]: path.join(cluster.folder, name), '/etc/quorate': etc };
-      const place = new Place(network, name, mounts, { ...own, ...parseEnv(systemdFile('quorate.env')) } as Env);
+      const env = { ...own, ...parseEnv(systemdFile('quorate.env')), ...STEADY_ENV } as Env;
+      const place = new Place(network, name, mounts, env);
       cluster.members.push(place.member(command, STATE, caller));
       return place;
     }) as [Place, ...Place[]];

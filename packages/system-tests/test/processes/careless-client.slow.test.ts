@@ -8,7 +8,7 @@ import { it, type TestContext } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { ProcessCluster, type ProcessMember, STEADY_ENV, TestCa, waitUntil } from '@quorate/testkit';
+import { CONDITION_TIMEOUT_MS, ProcessCluster, type ProcessMember, TestCa, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { allTargets, CarelessClient, LARGE, type Target } from './careless-client.js';
 import type { Experience } from './second-user.js';
@@ -31,8 +31,8 @@ async function addUsers(root: Client): Promise<readonly [anna: string, bert: str
 }
 
 async function metric(member: ProcessMember, name: string): Promise<number> {
-  const result = await member.call({ method: 'GET', path: '/metrics' });
-  assert.ok(result.kind === 'answer');
+  const result = await member.call({ method: 'GET', path: '/metrics', timeoutMs: CONDITION_TIMEOUT_MS });
+  assert.ok(result.kind === 'answer', JSON.stringify(result));
   const line = result.body.split('\n').find((one) => one.startsWith(`${name} `));
   return Number(line?.slice(name.length) ?? assert.fail(`no metric ${name}`));
 }
@@ -63,7 +63,8 @@ async function start(t: TestContext, ca: TestCa): Promise<ProcessCluster> {
     command: shortLivedCommand,
     size: 2,
     env: {
-      ...STEADY_ENV,
+      // The flood stalls a member for seconds if it gets only a small share of a CPU.
+      QUORATE_ELECTION_TIMEOUT: '10s',
       NODE_OPTIONS: '--max-old-space-size=128',
       QUORATE_ROOT_PASSWORD: PASSWORD,
       QUORATE_JOIN_TOKEN: 'the-token-of-this-cluster',

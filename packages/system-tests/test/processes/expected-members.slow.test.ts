@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import type { ProcessCluster } from '@quorate/testkit';
-import { ProcessCluster as Cluster } from '@quorate/testkit';
+import { ProcessCluster as Cluster, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, shortLivedCommand } from './support.js';
 
-const SETTINGS = { QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
+const SETTINGS = { ...STEADY_ENV, QUORATE_EXPECT: '3', SERVICE_RAFT_LEADER: 'false' };
 
 describe('members that are started with QUORATE_EXPECT=3', () => {
   let cluster: ProcessCluster;

@@ -4,7 +4,13 @@
  */
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
-import type { ProcessCluster, ProcessMember, RecordedOperation, Workload } from '@quorate/testkit';
+import {
+  type ProcessCluster,
+  type ProcessMember,
+  type RecordedOperation,
+  STEADY_ENV,
+  type Workload,
+} from '@quorate/testkit';
 import { bringAllBack, expectStatus, forSeconds, startCluster, statusOf, underLoad, writesGoOn } from './support.js';
 
 const KIB = 1024;
@@ -21,6 +27,7 @@ describe('three members', () => {
     cluster = await startCluster({
       size: 3,
       env: {
+        ...STEADY_ENV,
         SERVICE_VAL_MAX_LEN: String(VALUE_BYTES),
         QUORATE_SNAPSHOT_LOG_BYTES: String(256 * KIB),
         QUORATE_SEGMENT_BYTES: String(256 * KIB),

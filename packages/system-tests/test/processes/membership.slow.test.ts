@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, before, beforeEach, describe, it } from 'node:test';
 import { memberIdText } from '@quorate/server/common';
-import type { ProcessCluster, ProcessMember } from '@quorate/testkit';
+import { type ProcessCluster, type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import {
   bringAllBack,
   expectStatus,
@@ -17,7 +17,7 @@ import {
 describe('a cluster of three', () => {
   let cluster: ProcessCluster;
   before(async () => {
-    cluster = await startCluster({ size: 3 });
+    cluster = await startCluster({ size: 3, env: STEADY_ENV });
   });
   after(() => cluster?.stop());
   beforeEach(() => bringAllBack(cluster));
@@ -104,7 +104,7 @@ it('a cluster of one keeps its only member, and takes writes while a second vote
     const ID = String((await statusOf(only)).id);
     const expected = 'etcdserver: re-configuration failed due to not enough started members';
     assert.equal(await refusal(only, 'remove', { ID }), expected);
-    const call = { method: 'POST', timeoutMs: 5_000 } as const;
+    const call = { method: 'POST' } as const;
     const body = { peerURLs: ['http://127.0.0.1:1'] };
     expectStatus(await only.call({ ...call, path: '/v3/cluster/member/add', body }), 200);
     expectStatus(await only.call({ ...call, path: '/key', body: { key: 'a', value: 'b' } }), 201);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { appendFileSync } from 'node:fs';
 import { it } from 'node:test';
-import type { ProcessMember } from '@quorate/testkit';
+import { type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { expectStatus, removeMember, startCluster, statusOf } from './support.js';
 
 /** A removed member may wait for sixty election timeouts before it believes the others. */
@@ -13,7 +13,7 @@ function configure(member: ProcessMember, lines: string): void {
 }
 
 it('[M9] bootstrap members that were all removed bootstrap nothing, rejoin through a later address, and stay out after a removal by hand', async (t) => {
-  const env = { QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
+  const env = { ...STEADY_ENV, QUORATE_EXPECT: '2', SERVICE_RAFT_LEADER: 'false', QUORATE_REJOIN: 'true' };
   const cluster = await startCluster({ size: 2, env });
   t.after(() => cluster.stop());
   const [first, second] = cluster.members as [ProcessMember, ProcessMember];

@@ -31,7 +31,9 @@ async function isAsExpected(cluster: ExampleCluster): Promise<void> {
     const exported = (await lines('export')).map((line) => JSON.parse(line) as { key: string; value: string });
     assert.deepEqual(new Map(exported.map(({ key, value }) => [key, value])), expected.keys);
     assert.deepEqual(await lines('user', 'list'), expected.users);
-    assert.doesNotMatch((await lines('status', '--strict')).join('\n'), /no join address/);
+    // The command reports a member that stalls for two seconds as a problem.
+    const status = await cluster.until('the status has no problem', () => lines('status', '--strict'));
+    assert.doesNotMatch(status.join('\n'), /no join address/);
     if (!expected.users.includes('alice')) continue;
     const alice = path.join(cluster.folder, 'certificates', 'alice');
     const asAlice = ['--cert', `${alice}.crt`, '--key', `${alice}.key`];

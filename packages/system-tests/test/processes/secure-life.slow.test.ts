@@ -29,6 +29,9 @@ const FORBIDDEN = [
   ['GET', '/cluster/members'],
 ] as const;
 
+const hasReloaded = (member: ProcessMember): boolean =>
+  member.logLines().filter((line) => line.includes('certificates-changed')).length >= 2;
+
 describe('a cluster that is secure from its first start', () => {
   const folder = mkdtempSync(path.join(tmpdir(), 'quorate-secure-life-'));
   const dir = path.join(folder, 'certificates');
@@ -167,6 +170,8 @@ describe('a cluster that is secure from its first start', () => {
     const atRevoked = clientOf([revoked]);
     await atRevoked.kv.get('secret');
     await command('certificates', '--revoke', 'node5', '--dir', dir);
+    // The probe below also fails if node5 has only stalled, so each member must first have read the list for both its ports.
+    await cluster.waitFor(() => cluster.members.every(hasReloaded), 'all members know of the revocation');
     const hasLeader = async (): Promise<boolean> => (await call(revoked, ['GET', '/readyz']))?.status === 200;
     await cluster.waitFor(async () => !(await hasLeader()), 'node5 is cut off');
     await clientOf([cluster.member('node1')]).kv.put('after-revocation', 'x', { deadlineMs: 20_000 });
