@@ -1,7 +1,7 @@
 /**
  * Measures Quorate beside etcd: the figures of the README and of docs/reference/benchmarks.md, which explains the method.
  *
- *     node bench/dist/etcd/main.js [--write] [--rounds 5] [--scale 1]
+ *     node bench/dist/etcd/main.js [--write] [--rounds 3] [--scale 1]
  *     node bench/dist/etcd/main.js --rows 'serializable read, 64'
  *
  * --write     puts the tables into both pages, besides printing them
@@ -37,7 +37,7 @@ const { values } = parseArgs({
   options: {
     write: { type: 'boolean', default: false },
     rows: { type: 'string' },
-    rounds: { type: 'string', default: '5' },
+    rounds: { type: 'string', default: '3' },
     scale: { type: 'string', default: '1' },
   },
 });
