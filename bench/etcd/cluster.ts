@@ -36,6 +36,15 @@ export async function serves(member: SystemMember, key: Uint8Array, version = 1)
   return reply !== undefined && (RangeResponse.decode(reply).kvs[0]?.version ?? 0) >= version;
 }
 
+/** Starts the member, and waits until it serves the key. */
+export async function startServing(member: SystemMember, key: Uint8Array, state?: 'existing'): Promise<void> {
+  member.start(state);
+  while (!(await serves(member, key))) {
+    if (!member.isRunning) throw new Error(`the member has exited:\n${member.logEnd()}`);
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}
+
 /** Makes one call over a new connection. Returns the response message, or undefined if the call is refused or unanswered. */
 export async function callOnce(origin: string, rpc: string, message: Uint8Array): Promise<Uint8Array | undefined> {
   let connection: LoadConnection;

@@ -7,31 +7,22 @@
  * A gigabyte is 10^9 bytes of keys and values: 3.5 million keys. The machine needs seven times that much memory and disk.
  */
 import { execFile } from 'node:child_process';
-import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { MemberAddRequest, MemberRemoveRequest } from '@quorate/proto';
 import { programOf } from '../jobs/quorate.js';
 import { bulkFill, KEY_BYTES, spreadKey, VALUE } from '../load/fill.js';
-import { machine, POLL_MS, requireTools, serves, statusOf, untilDone, versionOf, withCluster } from './cluster.js';
+import { machine, requireTools, startServing, statusOf, untilDone, versionOf, withCluster } from './cluster.js';
 import { positive } from './options.js';
 import { table } from './report.js';
 import { shown } from './statistics.js';
-import { ETCD, ROOT, residentBytes, SYSTEMS, type System, type SystemMember } from './systems.js';
+import { ETCD, ETCDCTL, ETCDUTL, ROOT, residentBytes, SYSTEMS, type System, type SystemMember } from './systems.js';
 
 const { values } = parseArgs({ options: { gigabytes: { type: 'string', default: '1' } } });
 const gigabytes = positive('gigabytes', values.gigabytes);
 const keys = Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length));
+const lastKey = spreadKey(keys - 1);
 /** The cells of each row, in the order of SYSTEMS. */
 const rows = new Map<string, string[]>();
-
-/** Starts the member, and waits until it serves the last key. */
-async function startUp(member: SystemMember, state?: 'existing'): Promise<void> {
-  member.start(state);
-  while (!(await serves(member, spreadKey(keys - 1)))) {
-    if (!member.isRunning) throw new Error(`the member has exited:\n${member.logEnd()}`);
-    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-  }
-}
 
 /** Takes a member out of the cluster that `leader` leads, and empties the member's directory. */
 async function remove(member: SystemMember, leader: SystemMember): Promise<void> {
@@ -47,7 +38,7 @@ async function snapshot({ name }: System, verb: 'save' | 'restore', ...args: str
   const run = promisify(execFile);
   const words = ['snapshot', verb, ...args];
   if (name === 'quorate') await run(process.execPath, [programOf(ROOT, 'quorate'), ...words]);
-  else await run(path.join(path.dirname(ETCD), verb === 'save' ? 'etcdctl' : 'etcdutl'), words);
+  else await run(verb === 'save' ? ETCDCTL : ETCDUTL, words);
 }
 
 function note(row: string, cell: string): void {
@@ -79,17 +70,17 @@ async function measure(system: System, member: SystemMember): Promise<void> {
   noteMemory('when filled', member);
   note('data directory when filled, GB', shown(member.diskBytes() / 1e9, 1));
   await stop('SIGKILL');
-  await noteTime('restart after `kill -9`', () => startUp(member));
+  await noteTime('restart after `kill -9`', () => startServing(member, lastKey));
   noteMemory('after the restart', member);
 
   const learner = MemberAddRequest.encode({ peerURLs: [second.peerUrl], isLearner: true });
   await untilDone(member.origin, '/etcdserverpb.Cluster/MemberAdd', learner);
-  await noteTime('a new member catches up', () => startUp(second, 'existing'));
+  await noteTime('a new member catches up', () => startServing(second, lastKey, 'existing'));
   noteMemory('of the new member', second);
   peaks.push(residentBytes(second.pid, 'VmHWM'));
   await remove(second, member);
   await noteTime('stop with `SIGTERM`', () => stop('SIGTERM'));
-  await noteTime('start after that', () => startUp(member));
+  await noteTime('start after that', () => startServing(member, lastKey));
 
   const backup = `${member.folder}.backup`;
   const endpoint = [system.name === 'etcd' ? '--endpoints' : '--endpoint', member.origin];
@@ -100,7 +91,7 @@ async function measure(system: System, member: SystemMember): Promise<void> {
   if (system.name === 'etcd') cluster.push('--initial-advertise-peer-urls', member.peerUrl);
   await noteTime('restore it, and start', async () => {
     await snapshot(system, 'restore', backup, '--data-dir', member.folder, ...cluster);
-    await startUp(member);
+    await startServing(member, lastKey);
   });
   await stop('SIGKILL');
   note('most memory of a member at any time, GB', shown(Math.max(...peaks) / 1e9, 1));

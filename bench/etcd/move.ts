@@ -12,13 +12,11 @@ import path from 'node:path';
 import { parseArgs, promisify } from 'node:util';
 import { bulkFill, KEY_BYTES, spreadKey, VALUE } from '../load/fill.js';
 import type { LongestTurn } from '../profile/turns.js';
-import { leaderMember, machine, POLL_MS, requireTools, serves, versionOf } from './cluster.js';
+import { leaderMember, machine, requireTools, startServing, versionOf } from './cluster.js';
 import { positive } from './options.js';
-import { ETCD, ROOT, System, type SystemMember } from './systems.js';
+import { ETCD, ETCDCTL, ETCDUTL, ROOT, System, type SystemMember } from './systems.js';
 
 const QUORATE = [process.execPath, path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js')];
-const ETCDCTL = path.join(path.dirname(ETCD), 'etcdctl');
-const ETCDUTL = path.join(path.dirname(ETCD), 'etcdutl');
 const LISTING = `"$0" --endpoints "$1" get '' --from-key -w fields --command-timeout 10m |
   grep -vE '^"(ClusterID|MemberID|Revision|RaftTerm)"' | cksum`;
 
@@ -65,11 +63,7 @@ async function move(from: System, to: System, restorer: readonly string[]): Prom
   ];
   await timed(`restore for ${to.name}`, () => run(...restorer, 'snapshot', 'restore', file, ...flags));
   await timed(`start ${to.name}`, async () => {
-    target.start();
-    while (!(await serves(target, spreadKey(keys - 1)))) {
-      if (!target.isRunning) throw new Error(`the member has exited:\n${target.logEnd()}`);
-      await new Promise((resolve) => setTimeout(resolve, POLL_MS));
-    }
+    await startServing(target, spreadKey(keys - 1));
     await leaderMember(to);
   });
   return turn;

@@ -23,6 +23,8 @@ const NAMED_ETCD = process.env['ETCD'] || path.join(ROOT, '.tools', 'benchmarks'
  * run in their own directory. A bare name is looked up in PATH.
  */
 export const ETCD: string = NAMED_ETCD.includes(path.sep) ? path.resolve(NAMED_ETCD) : NAMED_ETCD;
+export const ETCDCTL: string = path.join(path.dirname(ETCD), 'etcdctl');
+export const ETCDUTL: string = path.join(path.dirname(ETCD), 'etcdutl');
 /** etcd's default, in place of the low cost that the tests use. */
 const DEFAULT_BCRYPT_COST = '10';
 const MEMBERS = 3;
