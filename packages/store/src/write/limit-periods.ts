@@ -5,9 +5,11 @@
  *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
  *
  * A countdown has a new period at each step, and stays at the keys with which it began. It differs from a second limit in that it has the
- * count of the earlier calls, and ends when they do. "5 a minute" would look like the last step of "5 an hour", so a check that
- * directly follows a shorter one with its count is marked as fixed. Only a near period continues it, because a countdown's new round
- * begins in the same way.
+ * count of the earlier calls, and ends when they do.
+ *
+ * By that rule, "5 a minute" would look like the last step of "5 an hour". So if the hour's check directly follows the minute's, its call
+ * is marked as fixed, and the minute's later checks ignore it. A countdown's first call after midnight may get that mark too, because it
+ * follows yesterday's last second. A marked call therefore still counts for a period within a fifth of its own, such as the next step.
  *
  * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
@@ -172,7 +174,7 @@ function pendingCall(state: LimitState, key: Key, { slots, tokens }: PutUpdate):
   return [{ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs }];
 }
 
-/** Returns the last call that a bucket has allowed, if it had this count. */
+/** Returns the last call that a bucket has allowed, if it had this count. A fixed call also needs a period near `ttlMs`. */
 function bucketCalls({ store }: LimitState, key: Key, count: number | undefined, ttlMs: number): EarlierCall[] {
   const bucket = storedBucket(store.keyspace, key);
   if (bucket === undefined || Number(bucket.tokens) !== count) return [];
@@ -181,7 +183,7 @@ function bucketCalls({ store }: LimitState, key: Key, count: number | undefined,
   return lease?.ttlMs === undefined ? [] : [{ periodMs, endMs: lease.deadlineMs - lease.ttlMs + periodMs }];
 }
 
-/** Returns those of a window's first calls that had this count. */
+/** Returns those of a window's first calls that had this count, or that are marked as fixed and had a period near `ttlMs`. */
 function windowCalls({ store }: LimitState, prefix: Key, count: number, ttlMs: number): EarlierCall[] {
   const { tree, record, versions } = store.keyspace;
   const cursor = new Cursor(tree.root, versions, slotRange(prefix), true);
