@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-node24 test-windows test-guest test-kubelet test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -30,14 +30,13 @@ test-all: test check ## `make test`, `make check`, then `make test-rest`
 
 test-rest: build ## install etcd and other programs into .tools/, and run the slow tests, which `make test` leaves out
 	@sh tools/install-test-tools.sh
-	@node --version | grep -q '^v24\.' || $(MAKE) --no-print-directory test-node24
 	@node tools/dist/run-tests.js --slow --costs
 
-# TLS, streams and the buffer pool differ between versions of Node.js, so these tests run on a second one.
-test-node24: export PATH := $(CURDIR)/.tools/node-24/bin:$(PATH)
-test-node24: build ## the tests of TLS, the command line and the package on Node.js 24, which `make test-rest` installs
-	@if node --version | grep -q '^v24\.'; then node tools/dist/run-tests.js --node-24; else \
-	  echo 'test-node24: skipped, because Node.js 24 is neither in .tools/ nor on the PATH' >&2; [ "$$CI" != true ]; fi
+NODES := 20 22 26
+test-nodes: build ## the quick tests and those that touch Node's internals, on other versions; needs micromamba; NODES='20 22 26'
+	@sh tools/install-test-tools.sh node $(NODES)
+	@for major in $(NODES); do bin="$(CURDIR)/.tools/node-$$major/bin"; \
+	  PATH="$$bin:$$PATH" "$$bin/node" tools/dist/run-tests.js --each-node || exit; done
 
 test-windows: build ## the installed package and the portable tests with the Windows build of Node.js; needs Wine
 	@node tools/dist/windows/main.js $(TEST_FILES)

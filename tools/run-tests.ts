@@ -9,7 +9,7 @@ import { costliest, plan, readCosts, writeCosts } from './tests/costs.js';
 import { IS_CI, IS_WINDOWS, prepareEnvironments, SEED, USUAL_SEED } from './tests/environment.js';
 import { compiledOf, isQuick, matches, testFiles } from './tests/files.js';
 import { Report } from './tests/report.js';
-import { NODE_24, PORTABLE, staleFragments } from './tests/selections.js';
+import { NODE_INTERNALS, PORTABLE, staleFragments } from './tests/selections.js';
 import { type Limits, runInProcess } from './tests/test-process.js';
 
 const USAGE = `npm test -- [OPTION...] [FRAGMENT...]
@@ -18,7 +18,7 @@ Runs the test files that have one of the fragments in their path. Without any, r
 Windows, which lacks a shell and signals, those are only the portable ones.
 
   --slow          the files named *.slow.test.ts
-  --node-24       the files that CI also runs on Node.js 24
+  --each-node     the files that CI runs on each version of Node.js: the quick ones, and those that touch its internals
   --portable      the files that CI runs on macOS and Windows
   --verbose       print each test, and what it notes
   --costs         print the ten costliest files
@@ -29,7 +29,7 @@ TEST_SEED=N changes the seed of the random tests. Without NIGHTLY=true, the long
 const FLAG = { type: 'boolean', default: false } as const;
 const OPTIONS = {
   slow: FLAG,
-  'node-24': FLAG,
+  'each-node': FLAG,
   portable: FLAG,
   verbose: FLAG,
   costs: FLAG,
@@ -82,11 +82,11 @@ const all = testFiles();
 // A renamed file must not silently drop out of a list, or of a command in the Makefile.
 const unmatched = [...positionals.filter((one) => !all.some((file) => matches(file, [one]))), ...staleFragments(all)];
 if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one} in its path`).join('\n'));
-const isDefault = positionals.length === 0 && !values.portable && !values['node-24'] && !values.slow;
-const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['node-24'] ? NODE_24 : [])];
+const isDefault = positionals.length === 0 && !values.portable && !values['each-node'] && !values.slow;
+const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['each-node'] ? NODE_INTERNALS : [])];
 const files = isDefault
   ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
-  : all.filter((file) => matches(file, fragments) || (values.slow && !isQuick(file)));
+  : all.filter((file) => matches(file, fragments) || (isQuick(file) ? values['each-node'] : values.slow));
 console.log(`running ${files.length} of ${all.length} test files`);
 
 const [idleBeforeMs, allBeforeMs] = processorTimes();

@@ -1,20 +1,16 @@
 /** Selects test files for other systems, and for processes of their own. Each list holds fragments of paths. */
 import { matches } from './files.js';
 
-/** The files that also run on Node.js 24. */
-export const NODE_24 = [
-  'tls',
-  'certificate',
-  'secure-',
-  'cli/test/program',
-  'test/keys/',
-  'test/backup/',
-  'test/users/',
-  'releases/locks-',
-  'releases/released-files.',
-  'serve/dev',
-  'installed',
-  'idle-memory',
+/** The slow tests of code that depends on the version of Node.js. CI runs them on each supported version. */
+export const NODE_INTERNALS = [
+  // These tests cover TLS, the handles of sockets, and the buffer pool.
+  ...['tls', 'certificate', 'secure-', 'replica/test/adapters/', 'server/test/listen/', 'client/test/http2.'],
+  // These tests cover AsyncLocalStorage and diagnostics channels.
+  ...['api/test/contract.members.', 'api/test/tracing.'],
+  // These tests cover V8's flags, its heap statistics, and worker threads.
+  ...['little-memory', 'server/test/etcd/metrics.', 'test/users/'],
+  // These tests cover the loading of modules, and the streams and compression of files.
+  ...['package/installed.', 'cli/test/program', 'serve/dev', 'snapshot-command.', 'releases/released-files.'],
 ];
 
 /** The files that CI runs on macOS and Windows. They need no shell, no /proc and no handler of a signal. */
@@ -62,6 +58,6 @@ export const IN_TURN = ['system-tests/test/browser/'];
 
 /** Returns the fragments of these lists that match none of the files. */
 export function staleFragments(files: readonly string[]): string[] {
-  const fragments = [...NODE_24, ...PORTABLE, ...ALONE, ...IN_TURN];
+  const fragments = [...NODE_INTERNALS, ...PORTABLE, ...ALONE, ...IN_TURN];
   return fragments.filter((fragment) => !files.some((file) => matches(file, [fragment])));
 }
