@@ -1,5 +1,5 @@
 /** Walks a transaction, to find out which keys it names and how it reads them. */
-import type { MessageInit, TxnRequest } from './index.js';
+import type { MessageInit, RequestOp, TxnRequest } from './index.js';
 
 export interface TxnPart {
   readonly key?: Uint8Array | undefined;
@@ -19,8 +19,18 @@ export function* partsOf(txn: MessageInit<TxnRequest>): Generator<TxnPart, void,
   }
 }
 
-/** Whether a transaction is nothing but a list of serializable ranges. */
-export function isSerializable({ compare, success, failure }: MessageInit<TxnRequest>): boolean {
-  if (compare?.length || failure?.length || !success?.length) return false;
-  return success.every(({ requestRange }) => requestRange?.serializable === true);
+/**
+ * Whether a server responds to a transaction without a quorum: all its operations are serializable ranges. As at etcd, that includes a
+ * transaction without any operation [E14].
+ */
+export function isSerializable({ success = [], failure = [] }: MessageInit<TxnRequest>): boolean {
+  return success.every(isSerializableRange) && failure.every(isSerializableRange);
+}
+
+function isSerializableRange({ requestRange }: MessageInit<RequestOp>): boolean {
+  return requestRange?.serializable === true;
+}
+
+export function hasOperations({ success = [], failure = [] }: MessageInit<TxnRequest>): boolean {
+  return success.length + failure.length > 0;
 }

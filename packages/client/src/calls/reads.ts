@@ -1,6 +1,6 @@
 /** Classifies requests as reads or writes. As in etcd's clients, a request that was already sent is retried only if it is a read. */
-import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
-import { isSerializable } from '@quorate/proto/txn-parts';
+import type { AlarmRequest, AnyMethod, MessageInit, RangeRequest, RequestOp, TxnRequest } from '@quorate/proto';
+import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 
 const READS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
@@ -57,12 +57,18 @@ export function localReadOf({ path }: Pick<AnyMethod, 'path'>, request: unknown)
     return { revision: range.revision ?? 0, linearizable: () => ({ ...range, serializable: false }) };
   }
   const txn = request as MessageInit<TxnRequest>;
-  if (path !== '/etcdserverpb.KV/Txn' || !isSerializable(txn)) return undefined;
-  const ranges = txn.success?.map(({ requestRange }) => requestRange) ?? [];
+  if (path !== '/etcdserverpb.KV/Txn' || !isSerializable(txn) || !hasOperations(txn)) return undefined;
+  const { compare = [], success = [], failure = [] } = txn;
+  const revisions = [...success, ...failure].map(({ requestRange }) => requestRange?.revision ?? 0);
   return {
-    revision: ranges.reduce((lowest, range) => Math.min(lowest, range?.revision ?? 0), Infinity),
-    linearizable: () => ({ success: ranges.map((range) => ({ requestRange: { ...range, serializable: false } })) }),
+    // Conditions always read the newest revision.
+    revision: compare.length > 0 ? 0 : revisions.reduce((lowest, one) => Math.min(lowest, one)),
+    linearizable: () => ({ compare, success: success.map(withQuorum), failure: failure.map(withQuorum) }),
   };
+}
+
+function withQuorum({ requestRange }: MessageInit<RequestOp>): MessageInit<RequestOp> {
+  return { requestRange: { ...requestRange, serializable: false } };
 }
 
 function isReadOnly({ success, failure }: MessageInit<TxnRequest>, depth: number): boolean {

@@ -31,6 +31,7 @@ import {
   SERVICES,
   type TxnRequest,
 } from '@quorate/proto';
+import { hasOperations } from '@quorate/proto/txn-parts';
 import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 
 const KV = SERVICES['etcdserverpb.KV'];
@@ -104,7 +105,11 @@ export class WireBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
-    return txnResultOf(await this.#wire.call(KV.Txn, request, options));
+    const key = hasOperations(request) ? undefined : request.compare?.[0]?.key;
+    if (key === undefined) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
+    // A member would check bare conditions against its own state, which may lag. One linearizable range makes it ask for a quorum.
+    const withRange = { ...request, failure: [{ requestRange: { key, countOnly: true } }] };
+    return { ...txnResultOf(await this.#wire.call(KV.Txn, withRange, options)), results: [] };
   }
 
   put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {

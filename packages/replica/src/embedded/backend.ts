@@ -22,7 +22,7 @@ import {
 } from '@quorate/api';
 import { numbered } from '@quorate/api/common/fallback';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
-import { isSerializable } from '@quorate/proto/txn-parts';
+import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 import {
   type Command,
   isReadOnly,
@@ -194,7 +194,11 @@ export class MemberBackend implements Backend {
     const operation = txnOperation(request, sharedLeaseIds(this.#newLeaseId));
     if (isReadOnly(operation))
       return await this.#bounded(call, 'rejected', () =>
-        this.#query(operation, isSerializable(request) ? 'serializable' : 'linearizable', call),
+        this.#query(
+          operation,
+          hasOperations(request) && isSerializable(request) ? 'serializable' : 'linearizable',
+          call,
+        ),
       );
     return await this.#write(operation, call, txnResultOf, longTxnResultOf);
   }

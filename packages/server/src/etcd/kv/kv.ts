@@ -17,6 +17,7 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from '@quorate/proto';
+import { isSerializable as isSerializableTxn } from '@quorate/proto/txn-parts';
 import type { ServedStore } from '@quorate/replica';
 import { nodePlatform } from '@quorate/replica/machine';
 import { hasCreated, ownStoreOf, withoutPrevious } from '@quorate/replica/serving';
@@ -223,14 +224,12 @@ export class KvService {
 
   /** Runs a read-only transaction without a log entry. If all its ranges are serializable, no other member is contacted [E14]. */
   #readTransaction(request: TxnRequest, operation: TxnOperation, reply: Reply<TxnResponse>, isCostly: boolean): void {
-    const ranges = [...request.success, ...request.failure];
-    const isSerializable = ranges.every(({ requestRange }) => requestRange?.serializable === true);
     const kept = withOwnOperands(operation);
     const query = (): void => {
       const operations = [...kept.success, ...kept.failure];
       this.#whenSortable(operations, reply, (reservation) => this.#query(kept, reply, reservation));
     };
-    this.#readWithBackpressure(isSerializable, reply, isCostly ? this.#inTurn(reply, query) : query);
+    this.#readWithBackpressure(isSerializableTxn(request), reply, isCostly ? this.#inTurn(reply, query) : query);
   }
 
   /** One read barrier releases all waiting reads together. A read that has to wait for its turn goes through the checks again. */
