@@ -54,7 +54,26 @@ export function testContract(kind: StoreKind): void {
       const found = await store.kv.get('app/a', { deadlineMs: 5_000 });
       assert.deepEqual([found?.value, found?.version, found?.lease], [Buffer.from([255, 0]), 2, 0n]);
       assert.equal((await store.kv.get('app/a', { revision: first.revision }))?.value.toString(), 'one');
-      assert.equal(await store.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
+      // After a serializable read, `store` would stop writing at the leader, and no later test would meet a follower's lag.
+      assert.equal(await opened.root.kv.get('app/nothing', { consistency: 'serializable' }), undefined);
+    });
+
+    test('a transaction with only conditions sees every acknowledged write, and has no results', async () => {
+      for (const writer of [store, opened.root, store, opened.root]) {
+        const { revision } = await writer.kv.put('app/condition', '');
+        for (const relation of ['=', '<'] as const) {
+          const { succeeded, results } = await store
+            .txn()
+            .when(when.modRevision('app/condition', relation, revision))
+            .commit();
+          assert.deepEqual([succeeded, results], [relation === '=', []]);
+        }
+      }
+    });
+
+    test('short work that reads the key of its lock keeps the lock', async () => {
+      for (let round = 0; round < 5; round += 1)
+        assert.match(await store.lock('app/short', ({ key }) => key), /^app\/short\//);
     });
 
     testTransactions(() => opened);
@@ -314,6 +333,8 @@ export function testContract(kind: StoreKind): void {
       const { revision } = await store.kv.put('app/x', '1');
       // Compacting the same revision twice must succeed, because in real use an automatic compaction may get there first.
       for (const _ of [1, 2]) await opened.root.kv.compact(revision);
+      // This read makes a follower apply the compaction.
+      await store.kv.get('app/x');
       const late = store.watch({ key: 'app/x', startRevision: 1 }).batches();
       await assert.rejects(
         async () => {

@@ -1,6 +1,6 @@
 /**
  * Stores for testing the common interface: an embedded member, a shared directory, clients of Quorate and etcd, and the in-memory test
- * store. Each exists in two modes. With users, a client connects over TLS as a user who may read and write only the keys below `app/`.
+ * store. Most exist in two modes. With users, a client connects over TLS as a user who may read and write only the keys below `app/`.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -12,6 +12,7 @@ import { open } from '@quorate/library/sharing/open';
 import { TestStore, testStore } from '@quorate/replica/test-store';
 import { EtcdServers, freePorts, QUORATE_ETCD, skipWithoutEtcd, TestCa, userWorld } from '@quorate/testkit';
 import { WITHOUT_SOCKET_FILES } from '@quorate/testkit/common/abilities';
+import { startWithLaggingFollower } from './lagging-follower.js';
 
 export const MODES = ['plain', 'with users'] as const;
 
@@ -175,6 +176,16 @@ export function openClients(
   });
 }
 
+/** Both clients list all three members, and the follower that lags first. `root` knows only the leader. */
+function openAtLaggingFollower(): Promise<Opened> {
+  return CleanUp.around(async (cleanUp) => {
+    const endpoints = await startWithLaggingFollower(cleanUp);
+    const store = cleanUp.closes(await connect(endpoints));
+    const other = cleanUp.closes(await connect(endpoints));
+    return { store, other, root: cleanUp.closes(await connect(endpoints.slice(-1))) };
+  });
+}
+
 /** Opens the browser client in Node.js, which provides every API that the client needs. It has no TLS, because fetch() takes no test CA. */
 function openBrowserClients(mode: Mode): Promise<Opened> {
   return CleanUp.around(async (cleanUp) => {
@@ -207,6 +218,7 @@ export const STORES: readonly StoreKind[] = MODES.flatMap((mode) =>
     { name: 'a member in this process', open: () => openMember(mode) },
     { name: 'a shared directory', open: () => openShared(mode) },
     { name: 'a client of Quorate', open: () => openClients(QUORATE_ETCD, mode) },
+    ...(mode === 'plain' ? [{ name: 'a client of a lagging follower', open: openAtLaggingFollower }] : []),
     { name: "a browser's client of Quorate", open: () => openBrowserClients(mode) },
     { name: 'a client of etcd', open: () => openClients(['etcd'], mode) },
     { name: 'the store for tests', open: () => openTestStore(mode) },

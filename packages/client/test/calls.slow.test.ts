@@ -10,12 +10,12 @@ import { test } from 'node:test';
 import { promisify } from 'node:util';
 import { FrameType } from '@quorate/grpc/wire';
 import { SERVICES } from '@quorate/proto';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client, connect } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, refuse, succeed } from './fake-server.js';
 import { scene, success } from './frame-server.js';
-import { Link } from './link.js';
 import { startServers } from './servers.js';
 
 const { Put } = SERVICES['etcdserverpb.KV'];

@@ -9,11 +9,11 @@ import path from 'node:path';
 import { describe, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { waitUntil } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client, type ClientError } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { failure } from './failure.js';
 import { answeringServer, fakeServer, isProbe, refuse, succeed } from './fake-server.js';
-import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
 /** Blocks this process for at least `durationMs`, and then up to a minute until the condition is true. Returns the condition. */

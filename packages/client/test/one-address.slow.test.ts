@@ -8,11 +8,11 @@ import { describe, type TestContext, test } from 'node:test';
 import { rotatingLookup } from '@quorate/api/node/lookups';
 import { GRPC_CODES } from '@quorate/proto';
 import { freePorts, waitUntil } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client } from '../src/index.js';
 import { searchOnce } from '../src/search.js';
 import { failure } from './failure.js';
 import { answeringServer, Refusal } from './fake-server.js';
-import { Link } from './link.js';
 
 const NO_LEADER = new Refusal(GRPC_CODES.UNAVAILABLE, 'etcdserver: no leader');
 

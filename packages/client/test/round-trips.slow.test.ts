@@ -5,9 +5,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { systemClock } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
 import { STEADY_FLAGS } from '@quorate/testkit/processes/etcd-servers';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore, connect } from '../src/index.js';
 import { Endpoint } from '../src/transport/endpoint.js';
-import { Link } from './link.js';
 import { type Servers, startServers } from './servers.js';
 
 let servers: Servers;

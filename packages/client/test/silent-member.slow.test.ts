@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { describe, type TestContext, test } from 'node:test';
 import type { RangeRequest, WatchRequest } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore } from '../src/index.js';
 import { failure } from './failure.js';
 import { type Answer, answeringServer, type FakeServer, fakeServer } from './fake-server.js';
-import { Link } from './link.js';
 import { withoutTickets } from './without-tickets.js';
 
 /** Starts a server that notes the methods of its requests. */

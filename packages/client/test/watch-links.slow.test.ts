@@ -3,10 +3,10 @@ import assert from 'node:assert/strict';
 import { after, before, describe, test } from 'node:test';
 import { SERVICES } from '@quorate/proto';
 import { waitUntil } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { Client, ClientStore } from '../src/index.js';
 import { TestClock } from './clock.js';
 import { answeringServer } from './fake-server.js';
-import { Link } from './link.js';
 import { type Kind, type Servers, skipOf, startServers } from './servers.js';
 
 for (const kind of ['etcd', 'quorate'] as const satisfies readonly Kind[]) {

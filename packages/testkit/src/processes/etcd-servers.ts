@@ -29,6 +29,8 @@ export interface EtcdServersOptions {
   readonly members?: number;
   /** Extra flags, which may override the generated names and addresses. An array is appended to the command line as is. */
   readonly flags?: EtcdFlags | readonly string[];
+  /** Returns the flags that only this member gets. */
+  readonly ownFlags?: (index: number) => EtcdFlags;
   /** Scheme of the client URLs; default http. */
   readonly scheme?: 'http' | 'https';
   /** Scheme of the peer URLs; default http. */
@@ -51,7 +53,15 @@ export class EtcdServers {
   readonly #flags: readonly EtcdFlags[];
 
   private constructor(
-    { command, flags = {}, scheme = 'http', peerScheme = 'http', members = 1, hasIpc = false }: EtcdServersOptions,
+    {
+      command,
+      flags = {},
+      ownFlags,
+      scheme = 'http',
+      peerScheme = 'http',
+      members = 1,
+      hasIpc = false,
+    }: EtcdServersOptions,
     ports: readonly number[],
   ) {
     this.folder = mkdtempSync(path.join(tmpdir(), 'quorate-etcd-'));
@@ -63,7 +73,7 @@ export class EtcdServers {
       dataDirectory: path.join(this.folder, `m${index}`),
     }));
     const initialCluster = specs.map(({ name, peerAddress }) => `${name}=${peerScheme}://${peerAddress}`).join(',');
-    this.#flags = specs.map(({ name, address, peerAddress, dataDirectory }) => ({
+    this.#flags = specs.map(({ name, address, peerAddress, dataDirectory }, index) => ({
       name,
       'data-dir': dataDirectory,
       // Without the optimizing compiler, a hash at the default cost takes seconds.
@@ -74,6 +84,7 @@ export class EtcdServers {
       'listen-peer-urls': `${peerScheme}://${peerAddress}`,
       'initial-advertise-peer-urls': `${peerScheme}://${peerAddress}`,
       ...(isList(flags) ? {} : flags),
+      ...ownFlags?.(index),
     }));
     this.members = specs.map((spec, index) => {
       const words = Object.entries(this.flagsOf(index)).map(([flag, value]) => `--${flag}=${value}`);

@@ -13,6 +13,8 @@ export class Link {
   bytesPerSecond: number = Infinity;
   /** Milliseconds by which all data is delayed. */
   delayMs = 0;
+  /** Bytes that the server has sent. */
+  bytesBack = 0;
   /** Data recorded in both directions; undefined if recording is off. */
   kept: Buffer[] | undefined;
   readonly #server: Server;
@@ -24,11 +26,12 @@ export class Link {
     const port = Number(target.split(':').at(-1));
     server.on('connection', (near) => {
       const far = connect(port, '127.0.0.1');
+      far.on('data', (chunk) => (this.bytesBack += chunk.length));
       for (const [from, to] of [
         [near, far],
         [far, near],
       ] as const) {
-        this.#sockets.add(from);
+        this.#sockets.add(from.setNoDelay());
         from.on('error', () => undefined);
         from.once('close', () => {
           this.#sockets.delete(from);
