@@ -39,9 +39,6 @@ import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 import { type GrpcCall, leave } from './transport/grpc-call.js';
 
-/** Time within which a watch that resumes at another member has met no outage. No cluster is emptied and refilled that fast. */
-const FAILOVER_MS = 1_000;
-
 /** The watch reports every key unless you set `key`, `prefix`, `from` or `to`. */
 export interface WatchOptions extends CommonWatchOptions {
   /** Whether to fail over to another member when the connected member has no leader. Default: true. */
@@ -98,10 +95,8 @@ export class WatchStreams {
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #cluster = new ClusterGuard();
-  /** The member that has served the watch last. */
-  #memberId: bigint | undefined;
-  /** Time at which that member's stream ended, in milliseconds of performance.now(). */
-  #lostMs = -Infinity;
+  /** The cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
+  #instances: readonly string[] = [];
   /** Gives the revision of the client's last write before the watch. A watch from now on must not report it, although its member may lag. */
   readonly #lastWrite: ((header: ResponseHeader | undefined) => number) | undefined;
 
@@ -127,7 +122,9 @@ export class WatchStreams {
         // No deadline: a watch waits until an endpoint can be reached.
         stream = await this.#calls.stream(SERVICES['etcdserverpb.Watch'].Watch, call, Infinity);
         const request = createRequestOf(this.#range, this.#settings, this.#nextRevision);
-        await stream.send({ createRequest: { ...request, fragment: true } });
+        await stream.send({
+          createRequest: { ...request, fragment: true, instances: this.#settings.onDoubt !== undefined },
+        });
         for await (const batch of this.#read(stream)) {
           wasCreated = true;
           backoff.reset();
@@ -140,7 +137,6 @@ export class WatchStreams {
       } finally {
         stream?.cancel();
       }
-      if (wasCreated) this.#lostMs = performance.now();
       this.#settings.onDoubt?.(true);
       this.resumptions += 1;
       await pause(backoff.nextMs(stream === undefined), cancellation);
@@ -186,7 +182,7 @@ export class WatchStreams {
         if (rewind === 'unknown') return;
         if (rewind !== undefined) throw rewind;
         this.#calls.hasMetVoter = true;
-        this.#arriveAt(header?.memberId);
+        this.#arriveAt(response.instances);
         if (this.#nextRevision === 0) this.#nextRevision = Math.max(revision, this.#lastWrite?.(header) ?? 0) + 1;
         yield { revision: this.#nextRevision - 1, events: [] };
         continue;
@@ -206,9 +202,9 @@ export class WatchStreams {
     }
   }
 
-  #arriveAt(memberId: bigint | undefined): void {
-    if (memberId !== this.#memberId && performance.now() - this.#lostMs < FAILOVER_MS) this.#settings.onDoubt?.(false);
-    this.#memberId = memberId;
+  #arriveAt(instances: readonly string[]): void {
+    if (instances.some((one) => this.#instances.includes(one))) this.#settings.onDoubt?.(false);
+    this.#instances = instances;
   }
 
   /** Throws if the server refused or ended the watch, or if the endpoint belongs to another cluster. */

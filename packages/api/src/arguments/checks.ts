@@ -5,6 +5,7 @@
  * Lists and objects are returned as copies, so that the caller cannot change them afterwards.
  */
 import { copied, encoded } from '../common/byte-pool.js';
+import { ON_PROGRESS } from '../common/progress.js';
 import { type Bytes, hint, isBytes, isDetached, isObject, isUint8Array, shown, shownType } from './values.js';
 
 export type Check<Value> = (name: string, value: unknown) => Value;
@@ -153,7 +154,7 @@ export class Checks {
    * undefined for options that select keys.
    */
   optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {
-    const taken: Record<string, unknown> = {};
+    const taken: Record<string | symbol, unknown> = {};
     if (given === undefined) return taken as Options;
     if (!isObject(given)) {
       const names = Object.keys(table).join(', ');
@@ -165,6 +166,7 @@ export class Checks {
       const value = (given as Readonly<Record<string, unknown>>)[option];
       taken[option] = value === undefined ? undefined : table[option](option, value);
     }
+    if (ON_PROGRESS in given) taken[ON_PROGRESS] = given[ON_PROGRESS];
     return taken as Options;
   }
 

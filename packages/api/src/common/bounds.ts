@@ -29,7 +29,8 @@ type BoundsError = new (
 ) => StoreError;
 
 /**
- * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing.
+ * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing. It may
+ * call `restart` to count the timeout anew.
  *
  * The timeout or abort error includes `outcome`, which tells the caller whether the request may have been applied.
  */
@@ -37,7 +38,7 @@ export function bounded<Result>(
   clock: Clock,
   { deadlineMs = Infinity, signal }: Bounds,
   outcome: Outcome,
-  work: () => Promise<Result>,
+  work: (restart?: () => void) => Promise<Result>,
   Failure: BoundsError = StoreError,
 ): Promise<Result> {
   if (deadlineMs === Infinity && signal === undefined) return work();
@@ -51,12 +52,18 @@ export function bounded<Result>(
     let stopListening: (() => void) | undefined;
     const end = <Value>(settle: (value: Value) => void, value: Value): void => {
       stopTimer?.();
+      stopTimer = undefined;
       stopListening?.();
       settle(value);
     };
-    if (deadlineMs !== Infinity) stopTimer = clock.after(deadlineMs, () => end(reject, late(outcome)));
+    const expire = (): void => end(reject, late(outcome));
+    const restart = (): void => {
+      stopTimer?.();
+      stopTimer &&= clock.after(deadlineMs, expire);
+    };
+    if (deadlineMs !== Infinity) stopTimer = clock.after(deadlineMs, expire);
     if (signal !== undefined) stopListening = onAbort(signal, () => end(reject, ended(outcome)));
-    work().then(
+    work(restart).then(
       (result) => end(resolve, result),
       (error: unknown) => end(reject, error),
     );

@@ -17,7 +17,7 @@ import { warn } from './retry.js';
 export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
   readonly prefix: Bytes;
-  /** Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: 10,000. */
+  /** Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: 10,000 without a byte. */
   readonly deadlineMs?: number;
   /** Stops updating the cache when aborted. */
   readonly signal?: AbortSignal;
@@ -45,7 +45,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #keys = 0;
   /** Number of times that all keys were read. */
   #reads = 0;
-  /** True from the start of an outage until the keys have been compared with the store's. */
+  /** True from the start of an outage until the keys are known to be the store's. */
   #isInDoubt = false;
   #problem: unknown;
 
@@ -61,7 +61,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     options: CacheOptions,
     codec: Codec<never, Value>,
   ): Promise<Cache<Value>> {
-    const { prefix, signal, deadlineMs = DEADLINE_MS } = checks.optionsOf('cache', options, CACHE);
+    const { prefix, signal, deadlineMs } = checks.optionsOf('cache', options, CACHE);
     const cache = new Cache(store, CACHE.prefix('prefix', prefix) as Uint8Array, codec);
     await new Promise<void>((resolve, reject) => {
       void cache.#run(signal, deadlineMs, resolve).then(() => {
@@ -166,11 +166,12 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     return this.close();
   }
 
-  async #run(signal: AbortSignal | undefined, deadlineMs: number, filled: () => void): Promise<void> {
+  async #run(signal: AbortSignal | undefined, deadlineMs: number | undefined, filled: () => void): Promise<void> {
     const ends = linked(signal, this.#closed.signal);
-    const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs);
+    const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs ?? DEADLINE_MS);
+    const onProgress = deadlineMs === undefined ? deadline.restart : undefined;
     try {
-      for await (const change of this.#changes(ends.signal)) {
+      for await (const change of this.#changes(ends.signal, onProgress)) {
         deadline.clear();
         deadline.throwIfMissed();
         await this.#apply(change);
@@ -190,14 +191,14 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
-  async *#changes(signal: AbortSignal): AsyncGenerator<FollowedChange, void, undefined> {
+  async *#changes(signal: AbortSignal, onProgress?: () => void): AsyncGenerator<FollowedChange, void, undefined> {
     const onDoubt = (isInDoubt: boolean): void => {
       this.#isInDoubt = isInDoubt;
       this.#wake();
     };
     for (let warnedAt = 0; !signal.aborted; await pause(this.#store.clock, DENIED_PAUSE_MS, signal)) {
       try {
-        yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt });
+        yield* follow(this.#store, { prefix: this.#prefix }, { signal, onDoubt, onProgress });
         return;
       } catch (error) {
         if (this.#reads === 0 || !(error instanceof StoreError) || error.kind !== 'denied') throw error;

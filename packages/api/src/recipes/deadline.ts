@@ -6,6 +6,8 @@ import type { BasicStore } from '../store/basic-store.js';
 export interface Deadline {
   /** Stops the timer. Safe to call more than once. */
   readonly clear: () => void;
+  /** Counts the time anew, unless the timer was stopped. */
+  readonly restart: () => void;
   /** Whether the deadline aborted the work. */
   readonly isMissed: () => boolean;
   /** Throws a `timeout` error if the deadline aborted the work. */
@@ -24,8 +26,16 @@ export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadli
     ends.abort(timeout);
   };
   if (deadlineMs === 0) expire();
+  let stop = deadlineMs === 0 || deadlineMs === Infinity ? undefined : store.clock.after(deadlineMs, expire);
   return {
-    clear: deadlineMs === 0 || deadlineMs === Infinity ? () => {} : store.clock.after(deadlineMs, expire),
+    clear: () => {
+      stop?.();
+      stop = undefined;
+    },
+    restart: () => {
+      stop?.();
+      stop &&= store.clock.after(deadlineMs, expire);
+    },
     isMissed: () => timeout !== undefined,
     throwIfMissed: () => {
       if (timeout !== undefined) throw timeout;

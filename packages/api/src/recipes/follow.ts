@@ -2,12 +2,14 @@
  * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
  *
  * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again. After an outage, it
- * compares them: a server without a volume starts empty under its old cluster id, and a script may refill it up to the old revision.
+ * compares them unless the cluster still has one of its data directories: a server without a volume starts empty under its old cluster id,
+ * and a script may refill it up to the old revision.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
 import { idOf, octets } from '../common/octets.js';
+import { patient } from '../common/progress.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -45,6 +47,8 @@ export interface FollowOptions {
   readonly keysOnly?: boolean;
   /** Called with true when an outage begins, and with false once the yielded state is known to be the store's. */
   readonly onDoubt?: (isInDoubt: boolean) => void;
+  /** Called when a part of a full read arrives. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /**
@@ -54,7 +58,15 @@ export interface FollowOptions {
 export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
   store: BasicStore,
   keys: Given,
-  { signal, deadlineMs = Infinity, left, revision: startRevision = 0, keysOnly = false, onDoubt }: FollowOptions = {},
+  {
+    signal,
+    deadlineMs = Infinity,
+    left,
+    revision: startRevision = 0,
+    keysOnly = false,
+    onDoubt,
+    onProgress,
+  }: FollowOptions = {},
 ): AsyncGenerator<FollowedChange, void, undefined> {
   const selection = keys as SelectionOptions;
   const ends = linked(signal, left, store.closing);
@@ -66,7 +78,9 @@ export async function* follow<Given extends Selecting<Given, SelectionOptions>>(
     onDoubt?.(value);
   };
   const keysAt = (revision: number): Promise<RangeResult | undefined> =>
-    persist(store, ends.signal, () => store.kv.range({ ...selection, revision, keysOnly, signal: ends.signal }));
+    persist(store, ends.signal, () =>
+      store.kv.range(patient({ ...selection, revision, keysOnly, signal: ends.signal }, onProgress)),
+    );
   try {
     while (!ends.signal.aborted) {
       try {

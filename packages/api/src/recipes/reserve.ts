@@ -6,10 +6,13 @@
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
+import { patient } from '../common/progress.js';
 import type { Condition, Operation, TxnResult } from '../store/backend.js';
 import { BasicStore } from '../store/basic-store.js';
 import { lacksExtension } from '../store/extension.js';
 import { Leases } from '../store/leases.js';
+
+const BACKGROUND: CallOptions = patient({});
 
 /** Sends a transaction, with the reserve if the store is full. */
 export function commit(
@@ -17,7 +20,7 @@ export function commit(
   compare: readonly Condition[],
   success: readonly Operation[],
   failure: readonly Operation[] = [],
-  call: CallOptions = {},
+  call: CallOptions = BACKGROUND,
 ): Promise<TxnResult> {
   return BasicStore.writesOf(store)
     .run({ compare, success, failure }, call)

@@ -105,7 +105,7 @@ export interface WatchSettings {
   readonly eventsMax?: number;
   /**
    * Called with true when the watch has lost its store, which may come back with other data at the same revisions. Called with false, before
-   * the next batch, if the watch has only moved to another member. @internal
+   * the next batch, if the cluster still has one of its data directories. @internal
    */
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /** Aborted whenever the watch ends. */

@@ -17,6 +17,7 @@ import {
 import { type Bytes, textOf } from '../arguments/values.js';
 import { budget } from '../common/bounds.js';
 import { invalid, StoreError } from '../common/errors.js';
+import { patient } from '../common/progress.js';
 import { showCallers, withCaller } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
 import { Counters, newValue } from './counters.js';
@@ -267,7 +268,7 @@ export class Kv {
     const reads = new RevisionReads(this.#backend, options.revision, isSerializable(options));
     let limit = keysOnly === true ? pageKeys : Math.min(pageKeys, FIRST_PAGE_KEYS);
     for (;;) {
-      const paged = { ...options, after, limit };
+      const paged = patient({ ...options, after, limit });
       let page: RangeResult;
       try {
         page = await reads.read((revision, serializable) => this.#read(range, { ...paged, revision }, serializable));

@@ -17,6 +17,7 @@
  * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { patient } from '@quorate/api/common/progress';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { lineOf, sequenceOf } from '@quorate/server/common';
 import { CopyBatch } from './batch.js';
@@ -248,7 +249,7 @@ export class Migration {
         source.kv
           .txn()
           .do(...some)
-          .commit(),
+          .commit(patient({})),
       );
       keyValues.push(...results.flatMap((result) => (result.kind === 'range' ? result.keyValues : [])));
     }

@@ -3,6 +3,7 @@
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
 import { pause } from '@quorate/api/common/clock';
 import { messageOf } from '@quorate/api/common/errors';
+import { onProgressOf } from '@quorate/api/common/progress';
 import {
   type AnyMethod,
   type Codec,
@@ -79,8 +80,10 @@ export class HttpCalls {
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
-    { deadlineMs = this.callTimeoutMs, signal }: CallOptions = {},
+    options: CallOptions = {},
   ): Promise<Response> {
+    const { deadlineMs = this.callTimeoutMs, signal } = options;
+    const onProgress = onProgressOf(options);
     const isQuestion = isRead(method, request);
     const limits = { deadlineMs, ...(signal === undefined ? {} : { signal }) };
     const ended = new AbortController();
@@ -92,9 +95,16 @@ export class HttpCalls {
       endMs: systemClock.nowMs() + deadlineMs,
     };
     try {
-      return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', () =>
+      return await bounded(systemClock, limits, isQuestion ? 'rejected' : 'unknown', (restart) =>
         this.#send(exchange, async (response) => {
-          const [line = ''] = (await overNetwork(response.text(), isQuestion, response.url)).split('\n');
+          let text = '';
+          for await (const piece of piecesOf(response, isQuestion)) {
+            text += piece;
+            if (onProgress === undefined) continue;
+            restart?.();
+            onProgress();
+          }
+          const [line = ''] = text.split('\n');
           this.#hasMetVoter ||= needsVoter(method, request);
           return read(method.response, line, response.url);
         }),
@@ -122,14 +132,9 @@ export class HttpCalls {
     try {
       const response = await bounded(systemClock, limits, 'rejected', () => this.#send(exchange, async (same) => same));
       this.#hasMetVoter = true;
-      const decoder = new TextDecoder();
       let rest = '';
-      const reader = response.body?.getReader();
-      for (;;) {
-        if (reader === undefined) break;
-        const { value, done } = await overNetwork(reader.read(), true, response.url);
-        if (done) break;
-        const lines = (rest + decoder.decode(value, { stream: true })).split('\n');
+      for await (const piece of piecesOf(response, true)) {
+        const lines = (rest + piece).split('\n');
         rest = lines.pop() ?? '';
         for (const line of lines) if (line !== '') yield read(method.response, line, response.url);
       }
@@ -223,6 +228,17 @@ export class HttpCalls {
       this.#token = undefined;
     });
     return this.#token;
+  }
+}
+
+/** Yields the text of a response as it arrives. React Native's fetch() has no `body`. */
+async function* piecesOf(response: Response, isQuestion: boolean): AsyncGenerator<string, void, undefined> {
+  const reader = response.body?.getReader();
+  if (reader === undefined) return yield await overNetwork(response.text(), isQuestion, response.url);
+  for (const decoder = new TextDecoder(); ; ) {
+    const { value, done } = await overNetwork(reader.read(), isQuestion, response.url);
+    if (done) return;
+    yield decoder.decode(value, { stream: true });
   }
 }
 

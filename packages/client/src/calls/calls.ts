@@ -7,6 +7,7 @@
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
 import { messageOf } from '@quorate/api/common/errors';
 import { numbered } from '@quorate/api/common/fallback';
+import { onProgressOf } from '@quorate/api/common/progress';
 import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
@@ -120,6 +121,7 @@ export class Calls {
     if (local?.revision === 0) this.router?.stayHomeForGood();
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
+    call.onProgress = onProgressOf(options);
     if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
       this.#pending.delete(call);
       const failure = call.interruption as CallFailure;

@@ -26,6 +26,7 @@ export class PendingCall implements CallLimits {
   tokenRenewals = 0;
   /** The error of the last attempt that was followed by another. */
   lastError: Error | undefined;
+  onProgress: (() => void) | undefined;
   readonly #timeoutMs: number;
   #work: Interruptible | undefined;
 
@@ -39,6 +40,12 @@ export class PendingCall implements CallLimits {
     this.#work = work;
     const { interruption } = this;
     if (interruption !== undefined) work.cancel(interruption.grpcCode, interruption.message, interruption.cause);
+  }
+
+  progressed(): void {
+    if (this.onProgress === undefined) return;
+    this.deadlineMs = performance.now() + this.#timeoutMs;
+    this.onProgress();
   }
 
   check(nowMs: number): void {
@@ -175,6 +182,8 @@ export class PendingCalls {
     const dueMs = Math.max(timerMs, performance.now());
     afterPolling(() => {
       for (const call of this.#calls.filter(({ deadlineMs }) => deadlineMs <= dueMs)) call.expire();
+      // A call that was due may just have made progress, and then needs the timer again.
+      this.#expectNext(dueMs);
     });
     this.#expectNext(dueMs);
   }

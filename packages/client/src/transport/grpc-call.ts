@@ -30,6 +30,10 @@ export interface CallLimits {
   /** Time of the deadline, in milliseconds of performance.now(). Infinity if there is none. */
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
+  /** Set if the timeout counts only the time without a byte. The deadline then moves, so the server is not told. */
+  readonly onProgress?: (() => void) | undefined;
+  /** Notes that a part of the request has left, or a part of the response has arrived. */
+  progressed(): void;
   /** Sets the work that is canceled when a limit is reached. */
   interruptWith(work: Interruptible): void;
   /** Cancels that work now if the signal is aborted or the deadline has passed. */
@@ -168,6 +172,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   receiveData(bytes: Buffer, start: number, end: number, frameBytes: number, isLast: boolean): void {
     this.isRemoteClosed = isLast;
     this.#uncreditedBytes += frameBytes;
+    this.request.limits.progressed();
     if (!this.#hasHeaders) return this.cancel(GRPC_CODES.INTERNAL, 'the server sent data before its headers');
     if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) {
       return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more than flow control allows');

@@ -99,8 +99,14 @@ export class Sender {
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
     for (const call of this.#sending) {
-      call.request.limits.check(nowMs);
+      const {
+        request: { limits },
+        queuedBytes,
+      } = call;
+      limits.check(nowMs);
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
+      // Only the later parts of a request are progress, because each retry sends a first part.
+      if (call.queuedBytes < queuedBytes) limits.progressed();
     }
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
       if (!mayOpen || this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
@@ -116,7 +122,8 @@ export class Sender {
     call.id = this.nextStreamId;
     this.nextStreamId += 2;
     this.streams.add(call);
-    let rest = this.#encoder.encode(call.request, call.request.limits.deadlineMs - nowMs);
+    const { deadlineMs, onProgress } = call.request.limits;
+    let rest = this.#encoder.encode(call.request, onProgress === undefined ? deadlineMs - nowMs : Infinity);
     let type: number = FrameType.headers;
     while (rest.length > FRAME_BYTES_DEFAULT) {
       this.#writeFrame(type, Flag.none, call.id, rest.subarray(0, FRAME_BYTES_DEFAULT));

@@ -14,6 +14,7 @@ import {
 import { nodePlatform } from '../adapters/system/platform.js';
 import { type Failure, type Result, stopping, success } from '../core/common/failure.js';
 import type { HistoryRoom } from '../core/maintenance/history.js';
+import { markOf } from '../core/members/directory.js';
 import type { Replica } from '../core/replica.js';
 import { type Behind, behindOf } from '../core/requests/client-gate.js';
 import type { ReadDone } from '../core/requests/reads.js';
@@ -142,6 +143,10 @@ export class ReplicaDoor implements ServedDoor {
 
   get behind(): Behind | undefined {
     return behindOf(this.#replica, this.header.memberId);
+  }
+
+  instances(): string[] {
+    return this.#replica.state.directory.list().flatMap(({ instance }) => markOf(instance)?.toString(16) ?? []);
   }
 
   get hasPeers(): boolean {

@@ -14,6 +14,7 @@ import { afterWrite, StoreError } from '../../common/errors.js';
 import { withFallback } from '../../common/fallback.js';
 import { Gatherer, mayShare } from '../../common/gatherer.js';
 import { jsonOf } from '../../common/json.js';
+import { patient } from '../../common/progress.js';
 import { showCallers } from '../../common/stacks.js';
 import type { Operation } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
@@ -229,14 +230,14 @@ export class Queue<Type, Input = Type> {
    */
   jobs(options?: JobsOptions): AsyncGenerator<QueuedJob<Input>, void, undefined> {
     const { state, group, ...call } = checks.optionsOf('jobs', options, JOBS);
-    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], call, group);
+    return jobsOf(this.#store, this.#keys, state === undefined ? JOB_STATES : [state], patient(call), group);
   }
 
   /** Returns the jobs that failed on every attempt, oldest first. A group keeps its order if you retry them one after another. */
   async failed(options?: Omit<JobsOptions, 'state'>): Promise<readonly FailedJob<Input>[]> {
     const { group, ...call } = checks.optionsOf('failed', options, FAILED);
     const prefix = this.#keys.of('failed', '');
-    const { keyValues } = await this.#store.kv.range({ prefix, ...call });
+    const { keyValues } = await this.#store.kv.range(patient({ prefix, ...call }));
     const oldestFirst = keyValues.toSorted((one, other) => one.createRevision - other.createRevision);
     return oldestFirst.flatMap(({ key, value }) => {
       const job = jobIn(value);

@@ -16,6 +16,11 @@ export abstract class ForwardingDoor {
     return this.#inner().canWatch;
   }
 
+  /** @internal */
+  instances(): string[] | undefined {
+    return (this.#inner() as Partial<ForwardingDoor>).instances?.();
+  }
+
   timeMs(): number {
     return this.#inner().timeMs();
   }

@@ -119,7 +119,7 @@ export class WatchStream implements WatchOwner {
     // Do not retain the request's byte fields: they would pin the whole receive buffer.
     const { prevKv, fragment, progressNotify, keysOnly } = request;
     // Confirm the new watch before sending any of its events, even if the stream is full.
-    this.#send({ watchId: id, created: true });
+    this.#send({ watchId: id, created: true, instances: (request.instances && this.etcd.door.instances?.()) || [] });
     if (this.#isClosed) {
       this.#forget(id);
       return;

@@ -5,6 +5,7 @@
  */
 import { prefixRange } from '../../../arguments/selection.js';
 import { octets } from '../../../common/octets.js';
+import { patient } from '../../../common/progress.js';
 import { onAbort } from '../../../common/signals.js';
 import type { Applicant } from '../../../store/backend.js';
 import { BasicStore } from '../../../store/basic-store.js';
@@ -88,7 +89,7 @@ export class Dispatcher {
 
   async #follow(): Promise<void> {
     const [store, backlog, signal] = [this.#store, this.#backlog, this.ended];
-    const read = await persist(store, signal, () => backlog.read(store, { signal }));
+    const read = await persist(store, signal, () => backlog.read(store, patient({ signal })));
     if (read === undefined || signal.aborted) return;
     await this.#see(read);
     this.#hasRead = true;
