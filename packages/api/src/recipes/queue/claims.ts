@@ -1,6 +1,7 @@
 /** The transactions with which a worker claims jobs and records their results. See keys.ts for the keys. */
 import { shown, textOf } from '../../arguments/values.js';
 import { isTooLarge, StoreError } from '../../common/errors.js';
+import { patient } from '../../common/progress.js';
 import type { Condition, Operation, OperationResult, TxnResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
@@ -110,7 +111,7 @@ export class Claims {
   async giveBackUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
     if (!this.#mayHoldUnknown) return;
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
-    const read = await this.persist(signal, () => this.#store.kv.range({ prefix, signal }));
+    const read = await this.persist(signal, () => this.#store.kv.range(patient({ prefix, signal })));
     for (const found of read?.keyValues ?? []) {
       const id = textOf(found.key).slice(prefix.length);
       const claim = found.lease === lease.id && !known.has(id) && (await this.recover(id, lease));
@@ -185,14 +186,19 @@ export class Claims {
   }
 
   /**
-   * Ends a claim without counting its attempt. The job then waits for `delayMs`. With a `reason`, it is written again, so that it goes to
-   * the back for later dispatchers too.
+   * Ends a claim without counting its attempt. The job then waits for `delayMs`. A `reason` goes into a mark, whose revision sends the
+   * job to the back for later dispatchers too. The job itself is written again only to keep its count of crashes.
    */
   async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
-    const job = jobIn(stored);
-    if (job === undefined || (crashes.alone + crashes.shared === 0 && reason === undefined)) {
-      await this.#ifMine(claim, [...this.#releasing(claim), ...delaying(this.#store, this.#keys, id, delayMs)]);
+    const job = crashes.alone + crashes.shared === 0 ? undefined : jobIn(stored);
+    if (job === undefined) {
+      const marking = reason === undefined ? [] : [op.put(this.#keys.mark('postponed', id), reason)];
+      await this.#ifMine(claim, [
+        ...this.#releasing(claim),
+        ...marking,
+        ...delaying(this.#store, this.#keys, id, delayMs),
+      ]);
       return;
     }
     const counted = withCrashes(job, crashes);
@@ -268,7 +274,7 @@ export class Claims {
   /** A write that leaves more data behind gets no reserve, which the workers of all queues need to work a full store off. */
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
-    return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, {});
+    return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, patient({}));
   }
 
   #warn(what: string, error: StoreError): void {
@@ -452,9 +458,10 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
   ];
 }
 
-/** Returns the operations for a job that leaves the queue: they delete the mark of its priority, and end its turn in its group. */
+/** Returns the operations for a job that leaves the queue: they delete its lasting marks, and end its turn in its group. */
 export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
-  const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
+  const operations = [op.delete(keys.mark('postponed', id))];
+  if (priority !== 0) operations.push(op.delete(keys.priority(priority, id)));
   if (group !== undefined) operations.push(endingTurn(keys.line(group), id));
   return operations;
 }

@@ -119,9 +119,13 @@ export async function jobOf<Type>(
   const kinds = ['jobs', 'failed', RESULTS, 'claims', 'delays'] as const;
   const { results } = await store
     .txn()
-    .do(...kinds.map((kind) => op.get(keys.of(kind, id))), op.get(keys.mark('alone', id)))
+    .do(
+      ...kinds.map((kind) => op.get(keys.of(kind, id))),
+      op.get(keys.mark('alone', id)),
+      op.get(keys.mark('postponed', id)),
+    )
     .commit(call);
-  const [queued, failed, done, claim, delay, alone] = results.map(firstOf);
+  const [queued, failed, done, claim, delay, alone, postponed] = results.map(firstOf);
   const found = queued ?? failed ?? done;
   const job = found && parse(found.value);
   if (job === undefined) return undefined;
@@ -129,11 +133,13 @@ export async function jobOf<Type>(
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
+  const isPostponed = queued !== undefined && postponed !== undefined && postponed.modRevision >= queued.modRevision;
+  const error = isPostponed ? clipped(textOf(postponed.value)) : errorOf(job);
   const optional = {
     group,
     attempts,
     result: parse === jobIn ? resultOf(job) : job.result,
-    error: state === 'done' ? job.error : crashes > 0 ? CRASHED : errorOf(job),
+    error: state === 'done' ? job.error : crashes > 0 ? CRASHED : error,
     doneAt,
     addedAt,
     failedAt,

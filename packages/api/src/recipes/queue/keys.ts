@@ -12,6 +12,7 @@
  *     <queue>/.queue/priority/<number>/<id>   the job's priority, unless it is 0
  *     <queue>/.queue/alone/<id>               put with each claim for which the job has its process to itself
  *     <queue>/.queue/shared/<id>              put with each other claim
+ *     <queue>/.queue/postponed/<id>           the reason for which a handler last postponed the job
  *     <queue>/.queue/paused                   workers start no job
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
  *     <queue>/.queue/added/<id>               a producer's receipt (receipts.ts)
@@ -23,7 +24,7 @@
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
- * The first three are a job's *marks*. A dispatcher watches keys without their values, so a mark says everything in its name and version.
+ * The first four are a job's *marks*. A dispatcher watches keys without their values, so it needs only a mark's name, revisions and version.
  * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
@@ -154,7 +155,7 @@ export function crashesOf({ alone, shared, claim }: Readonly<Record<Company | 'c
 /** The two marks that count a job's crashes. */
 export type Company = 'alone' | 'shared';
 
-export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | Company;
+export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | 'postponed' | Company;
 
 /** The parts of a key's name. */
 export interface KeyName {
@@ -163,7 +164,7 @@ export interface KeyName {
   readonly priority: number;
 }
 
-const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared|behind)|priority\/(-?\d{1,7})))\/([^]+)$/;
+const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared|behind|postponed)|priority\/(-?\d{1,7})))\/([^]+)$/;
 
 /** The folder of the finished jobs that are kept. */
 export const RESULTS = '.queue/results';
@@ -194,8 +195,8 @@ export class QueueKeys {
     return `${this.prefix}${kind}/${id}`;
   }
 
-  mark(company: Company, id: string): string {
-    return `${this.own}${company}/${id}`;
+  mark(kind: Company | 'postponed', id: string): string {
+    return `${this.own}${kind}/${id}`;
   }
 
   behind(id: string): string {

@@ -93,6 +93,33 @@ test('a job that is put off keeps its only attempt, and is no failure', async ()
   assert.deepEqual([attempts, await queue.get('a')], [[1, 1, 1], undefined]);
 });
 
+test('the reason of a postponement lasts until the next error, and its mark no longer than its job', async () => {
+  await using store = testStore();
+  const queue = store.queue('q');
+  const errors = new Map(
+    ['done', 'failed', 'removed', 'old'].map((id) => [id, [new JobError('busy', { postponeMs: 1_000 })]]),
+  );
+  errors.get('failed')?.push(new JobError('broken', { retryAfterMs: 1_000 }), new JobError('broken', { retry: false }));
+  for (const id of errors.keys()) await queue.add(1, { id });
+  void queue.work(
+    ({ id }) => {
+      const error = errors.get(id)?.shift();
+      if (error) throw error;
+    },
+    { onFailure: () => {} },
+  );
+  await store.clock.advance(500);
+  assert.equal((await store.kv.get('q/jobs/done'))?.version, 1);
+  await queue.remove('removed');
+  // A process of 0.9.0 knows no such mark.
+  for (const kind of ['jobs', 'delays']) await store.kv.delete(`q/${kind}/old`);
+  assert.equal((await queue.get('failed'))?.error, 'busy');
+  await store.clock.advance(1_000);
+  assert.equal((await queue.get('failed'))?.error, 'broken');
+  await store.clock.advance(2_000);
+  assert.equal((await store.kv.range({ prefix: 'q/.queue/postponed/' })).count, 0);
+});
+
 test('wrong groups, limits and pauses are refused with what is allowed', async () => {
   await using store = testStore();
   await assert.rejects(store.queue('q').add(1, { group: 7 as never }), /group is 7.*1 to 256/);

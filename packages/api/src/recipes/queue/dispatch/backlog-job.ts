@@ -22,6 +22,7 @@ export class BacklogJob implements Ranked {
   ranked: KeyState | undefined;
   alone: KeyState | undefined;
   shared: KeyState | undefined;
+  postponed: KeyState | undefined;
   heapIndex: number = NOT_READY;
   /** The `modRevision` at which a worker has found that it cannot run this key. */
   skippedRevision = 0;
@@ -38,9 +39,9 @@ export class BacklogJob implements Ranked {
     return this.ranked?.modRevision ?? this.addedRevision;
   }
 
-  /** A new dispatcher has seen no job come back. The last write of the job's value, as for a retry, then stands in for that moment. */
+  /** A new dispatcher has seen no job come back. The job's last retry or postponement then stands in for that moment. */
   get readyRevision(): number {
-    return Math.max(this.rankRevision, this.modRevision, this.rejoinedRevision);
+    return Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.rejoinedRevision);
   }
 
   get hasCrashed(): boolean {

@@ -30,7 +30,7 @@ const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
 /** The changes of one read or one batch of events. */
 export interface BacklogChanges {
   readonly entries: Iterable<BacklogJob>;
-  /** Marks that have outlived their job, because a process of release 0.3.0 has finished it. */
+  /** Marks that have outlived their job, because a process of an earlier release has finished it. */
   readonly leftovers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
   readonly claims: (JobRevision & { readonly lease: bigint })[];
@@ -91,7 +91,14 @@ export class Backlog {
     const { revision } = claims;
     const isLong = jobs.count > this.#pageJobs;
     const prefixes = [keys.mark('alone', ''), keys.mark('shared', ''), keys.paused, keys.permits];
-    if (!isLong) prefixes.push(keys.of('jobs', ''), keys.of('delays', ''), keys.behind(''), keys.priorities);
+    if (!isLong)
+      prefixes.push(
+        keys.of('jobs', ''),
+        keys.of('delays', ''),
+        keys.behind(''),
+        keys.mark('postponed', ''),
+        keys.priorities,
+      );
     const [others, lines] = await Promise.all([
       Promise.all(prefixes.map((prefix) => store.kv.range({ prefix, revision, keysOnly: true, ...call }))),
       isLong ? undefined : store.kv.range({ prefix: keys.groups, revision, ...call }),
@@ -372,19 +379,16 @@ export class Backlog {
 
   /** Drops the marks that belong to an earlier job. A claim may fail until they are deleted, and that deletion counts as a change. */
   #dropLeftovers(entry: BacklogJob): void {
-    const { ranked, alone, shared, addedRevision } = entry;
-    const isLeft = (revision: number): boolean => addedRevision === 0 || revision < addedRevision;
+    const { ranked, addedRevision } = entry;
     if (ranked !== undefined && addedRevision === 0) {
       this.#changes.leftovers.push(ranked);
       this.#rank(entry, undefined, 0);
     }
-    if (alone !== undefined && isLeft(alone.createRevision)) {
-      this.#changes.leftovers.push(alone);
-      entry.alone = undefined;
-    }
-    if (shared !== undefined && isLeft(shared.createRevision)) {
-      this.#changes.leftovers.push(shared);
-      entry.shared = undefined;
+    for (const kind of ['alone', 'shared', 'postponed'] as const) {
+      const mark = entry[kind];
+      if (mark === undefined || (addedRevision > 0 && mark.createRevision >= addedRevision)) continue;
+      this.#changes.leftovers.push(mark);
+      entry[kind] = undefined;
     }
   }
 }

@@ -32,7 +32,7 @@ const FOLLOWED_PRIORITIES_MAX = 16;
 
 /** Jobs of one priority, from one revision up to another. */
 export interface JobPage {
-  /** The keys of each job that has no delay: its own, and its mark. A mark may have outlived its job. */
+  /** The keys of each job that has no delay: its own, and its marks. A mark may have outlived its job. */
   readonly jobs: readonly (readonly KeyState[])[];
   /** Revision from which the next page begins; undefined for the last page. */
   readonly next: number | undefined;
@@ -125,6 +125,7 @@ export class Pages {
     const others = await this.#get([
       keys.of('delays', id),
       keys.behind(id),
+      keys.mark('postponed', id),
       ...(priority === 0 ? [] : [keys.priority(priority, id)]),
     ]);
     return [stateOf(job), ...others.flatMap((found) => (found && found.modRevision <= this.#revision ? [found] : []))];
@@ -148,8 +149,10 @@ export class Pages {
       own = own.filter((_, index) => twins[index] === undefined);
     }
     const jobs = priority === 0 ? [] : await this.#get(own.map(({ id }) => keys.of('jobs', id)));
+    const hasPostponed = (await this.#count(keys.mark('postponed', ''))) > 0;
+    const postponed = hasPostponed ? await this.#get(own.map(({ id }) => keys.mark('postponed', id))) : [];
     return {
-      jobs: own.map(({ state }, index) => (jobs[index] === undefined ? [state] : [state, jobs[index]])),
+      jobs: own.map(({ state }, index) => [state, jobs[index], postponed[index]].filter((key) => key !== undefined)),
       next: more ? last : undefined,
     };
   }
