@@ -83,7 +83,11 @@ const all = testFiles();
 const unmatched = [...positionals.filter((one) => !all.some((file) => matches(file, [one]))), ...staleFragments(all)];
 if (unmatched.length > 0) refuse(unmatched.map((one) => `no test file has ${one} in its path`).join('\n'));
 const isDefault = positionals.length === 0 && !values.portable && !values['each-node'] && !values.slow;
-const fragments = [...positionals, ...(values.portable ? PORTABLE : []), ...(values['each-node'] ? NODE_INTERNALS : [])];
+const fragments = [
+  ...positionals,
+  ...(values.portable ? PORTABLE : []),
+  ...(values['each-node'] ? NODE_INTERNALS : []),
+];
 const files = isDefault
   ? all.filter((file) => isQuick(file) && (!IS_WINDOWS || matches(file, PORTABLE)))
   : all.filter((file) => matches(file, fragments) || (isQuick(file) ? values['each-node'] : values.slow));

@@ -69,7 +69,12 @@ for (const release of ['0.6.0', '0.7.0', '0.8.0', '0.9.0'] as const)
     }
   });
 
-for (const [release, server] of [['0.8.0', '0.8.0'], ['0.8.0', 'present'], ['0.9.0', '0.9.0'], ['0.9.0', 'present']] as const)
+for (const [release, server] of [
+  ['0.8.0', '0.8.0'],
+  ['0.8.0', 'present'],
+  ['0.9.0', '0.9.0'],
+  ['0.9.0', 'present'],
+] as const)
   test(`groups keep their order beside producers and workers of ${release}, at a server of ${server}`, async (t) => {
     const programs = new Programs();
     const cluster = await programs.cluster([server]);
