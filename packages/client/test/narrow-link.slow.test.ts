@@ -1,4 +1,4 @@
-/** Tests that the library's own reads outlast a narrow link, and that caches read again only from a cluster that has lost its data. */
+/** Tests that the library's own reads and its leases outlast a narrow link, and that caches read again only from a cluster that has lost its data. */
 import assert from 'node:assert/strict';
 import { rmSync } from 'node:fs';
 import { type TestContext, test } from 'node:test';
@@ -56,6 +56,22 @@ for (const [name, open] of [
     await waitUntil(() => link.bytesBack > bytes + 100_000);
     link.isSilent = true;
     await assert.rejects(stalled, /within 4000 ms/);
+  });
+}
+
+for (const direction of ['uploads', 'downloads']) {
+  test(`a lock outlasts its holder's ${direction}, and the spare connection closes afterwards`, async (t) => {
+    const { near, link } = await behindLinks(t);
+    await near.kv.put('large', LARGE);
+    await using store = await connect(link.endpoint);
+    link.bytesPerSecond = 100_000;
+    await store.lock('import', async (lock) => {
+      const call = { deadlineMs: 120_000 };
+      const transfer = () =>
+        direction === 'uploads' ? store.kv.put('large', LARGE, { ...call, fence: lock }) : store.kv.get('large', call);
+      await Promise.all([transfer(), transfer(), transfer()]);
+      await waitUntil(() => link.connections === 1);
+    });
   });
 }
 

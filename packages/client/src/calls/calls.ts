@@ -207,6 +207,29 @@ export class Calls {
     }
   }
 
+  /** Makes one attempt to open a stream on a connection of its own, where no other call's bytes come first. */
+  async streamApart<Request, Response>(
+    method: Method<Request, Response>,
+    options: Pick<CallOptions, 'metadata' | 'signal'>,
+  ): Promise<ClientStream<Request, Response>> {
+    const connection = await this.#endpoints.apart();
+    try {
+      if (!this.#tokens.isKnown) await this.#tokens.fetch(connection);
+      if (!connection.isOpen) throw notOpen(connection);
+      const call = this.#begin(Infinity, options.signal);
+      this.#admission.beginStream();
+      const head = {
+        path: method.path,
+        metadata: metadataOf(options.metadata),
+        token: this.#tokens.current,
+        limits: call,
+      };
+      return this.#openStream(connection, method, head, call, true);
+    } finally {
+      connection.retire();
+    }
+  }
+
   /** Discards the cached auth token if the error says that it is invalid. Returns true if the call can be retried with a new token. */
   renewsToken({ refusal }: ClientError): boolean {
     return this.#tokens.renew(refusal);

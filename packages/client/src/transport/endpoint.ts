@@ -68,6 +68,11 @@ export class Endpoint {
     return this.#opening;
   }
 
+  /** Opens a connection that no other call will get. The caller must retire it. */
+  apart(): Promise<Connection> {
+    return this.#dial();
+  }
+
   /** Dials again, and replaces the present connections if the new one is better. Resolves with whether it has replaced them. */
   async redial(): Promise<boolean> {
     const old = [...this.#used].find(({ isSilent, isRetired }) => isSilent && !isRetired) ?? this.ready;

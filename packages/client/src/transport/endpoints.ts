@@ -48,6 +48,11 @@ export class Endpoints {
     return this.#search;
   }
 
+  /** See Endpoint.apart(). */
+  apart(): Promise<Connection> {
+    return this.#current.apart();
+  }
+
   /** Returns an open connection to one endpoint. */
   one(origin: string): Promise<Connection> {
     let endpoint = this.#find(origin);
