@@ -1,7 +1,7 @@
 /** Tests workers on queues that are longer than what a worker keeps of them. A page has few jobs here. */
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
-import { op, Store } from '@quorate/api';
+import { JobError, op, Store } from '@quorate/api';
 import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
 import { testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
@@ -259,4 +259,19 @@ test('groups with backlogs take turns with the unread jobs of a long queue', asy
   await waitUntil(() => store.clock.advance(100).then(() => started.length >= 64), 'two rounds');
   const round = (from: number, to: number): string => started.slice(from, to).toSorted().join('');
   assert.deepEqual([round(0, 52), round(52, 64)], [`${'.'.repeat(40)}abcdefghijkl`, 'abcdefghijkl']);
+});
+
+test('a new dispatcher of a long queue finds a postponed job at the back', async () => {
+  await using store = testStore();
+  const [queue, runs] = [store.queue<number>('q'), [] as number[]];
+  for (let job = 0; job < 2 * PAGE_JOBS; job += 1) await queue.add(job);
+  for (const stop of [new AbortController(), new AbortController()]) {
+    const postpone = ({ value }: { value: number }): never => {
+      stop.abort(runs.push(value));
+      throw new JobError('busy', { postponeMs: 0 });
+    };
+    void queue.work(postpone, { signal: stop.signal });
+    await store.clock.advance(60_000);
+  }
+  assert.deepEqual(runs, [0, 1]);
 });
