@@ -3,6 +3,7 @@ import { hostname } from 'node:os';
 import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
+import { socketPathOf } from './arguments/endpoints.js';
 import type { CallOptions } from './arguments/options.js';
 import { checkRequest } from './arguments/request.js';
 import { Calls } from './calls/calls.js';
@@ -42,6 +43,8 @@ export class GrpcWire implements Wire {
       ...leaseCallsOf(this),
       keepAliveOnce: (id, call) => this.#renewals.once(id, call),
       renew: (id, patienceMs) => this.#renewals.shared(id, patienceMs),
+      // The host of a shared directory sleeps with its guests, and its leases pause meanwhile.
+      isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
       lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
     });

@@ -9,6 +9,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
+import { wakeful } from '../common/wakeful-clock.js';
 import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
@@ -38,11 +39,13 @@ export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
   renew?(id: bigint, patienceMs: number): Promise<number>;
   /** Called when no lease is left to renew. */
   idle?(): void;
+  /** Whether the store may have gone on while this machine slept. Default: the clock never sleeps. @internal */
+  readonly isElsewhere?: (() => boolean) | undefined;
   /** Makes the abort reason of a lost lease. Default: a StoreError `lock-lost`. */
   lossOf?(loss: Loss, options: ErrorOptions): StoreError;
 }
 
-/** One lease of this process. Times are those of `Clock.nowMs()`. */
+/** One lease of this process. Times are those of the keeper's clock. */
 interface Kept {
   readonly id: bigint;
   readonly ttlMs: number;
@@ -57,7 +60,7 @@ interface Kept {
 }
 
 export class LeaseKeeper implements LeaseBackend {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly #calls: LeaseCalls;
   readonly #kept = new Map<bigint, Kept>();
   readonly #renewed = new Set<Kept>();
@@ -66,7 +69,10 @@ export class LeaseKeeper implements LeaseBackend {
   #isClosed = false;
 
   constructor(clock: Clock, calls: LeaseCalls) {
-    this.#clock = clock;
+    const { isElsewhere } = calls;
+    this.#clock = isElsewhere
+      ? { nowMs: wakeful(clock, isElsewhere), after: (...given) => clock.after(...given) }
+      : clock;
     this.#calls = calls;
   }
 

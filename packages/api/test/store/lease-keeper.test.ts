@@ -1,6 +1,7 @@
 /** The lease keeper that every store has, over lease calls and a clock that the test controls. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type GrantedLease, LeaseKeeper } from '@quorate/api';
 import { type MovableClock, testStore } from '@quorate/replica/test-store';
 
@@ -50,3 +51,18 @@ test('renewals resume on their schedule, unless one is already due', async () =>
   await clock.advance(20_000);
   assert.deepEqual([lease.signal.aborted, renewals], [true, [10_000, 20_000]]);
 });
+
+for (const isElsewhere of [true, false]) {
+  test(`a sleep of the machine ends a lease only if its store is elsewhere: ${isElsewhere}`, async () => {
+    const { clock, leases } = testStore();
+    const grant = (ttlSeconds: number) => Promise.resolve({ id: 1n, ttlSeconds });
+    const keeper = new LeaseKeeper(
+      clock,
+      Object.assign(Object.create(leases), { grant, isElsewhere: () => isElsewhere }),
+    );
+    const { signal } = await keeper.grant(1, { id: 0n, keepAlive: false });
+    // The virtual clock stands still while the date goes on, as the monotonic clock does in a sleep.
+    await sleep(1_100);
+    assert.equal(signal.aborted, isElsewhere);
+  });
+}

@@ -26,6 +26,7 @@ export class BrowserStore extends Store {
   constructor(calls: HttpCalls) {
     const leases = new LeaseKeeper(systemClock, {
       ...leaseCallsOf(calls),
+      isElsewhere: () => true,
       keepAliveOnce: async (id, call) =>
         (await calls.call(SERVICES['etcdserverpb.Lease'].LeaseKeepAlive, { ID: id }, call)).TTL,
     });

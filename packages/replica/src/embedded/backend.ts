@@ -16,6 +16,7 @@ import {
   type RangeResult,
   STORE_CLOSED,
   StoreError,
+  systemClock,
   type TxnResult,
   type WatchBatch,
   type WatchSettings,
@@ -109,7 +110,8 @@ export class MemberBackend implements Backend {
       write: (operation: Command['operation'], call: CallOptions) => this.#write(operation, call, accepted),
       catchUp: (call: CallOptions) => this.#catchUp('linearizable', call),
     };
-    this.leases = new LeaseKeeper(clock, leaseCallsOf(owner, door, newLeaseId));
+    const isElsewhere = clock === systemClock ? () => door.hasPeers === true : undefined;
+    this.leases = new LeaseKeeper(clock, { ...leaseCallsOf(owner, door, newLeaseId), isElsewhere });
   }
 
   get closed(): AbortSignal {
