@@ -40,6 +40,7 @@ export function deliver(to: Recipients, from: MemberId, message: PeerMessage): v
     case 'raft':
       refuseNonsense(message.message);
       if (isAcknowledgement(to.raft, message.message)) to.peers.acknowledgedBy(from);
+      to.departure.received(message.message);
       if (to.storeDuties.overdue.holds(message.message) || to.snapshots.excludes(message.message)) break;
       if (to.quarantine.ignores(message.message)) break;
       to.directories.received(message.message);

@@ -89,6 +89,7 @@ export function makeSuccession(parts: Parts): { readonly priorities: Priorities;
     ...options,
     raft,
     isUnreachable: (member) => peers.isCutOff(member),
+    send: (message) => outbox.send(message),
     successors: () => priorities.successors(),
   });
   return { priorities, departure };

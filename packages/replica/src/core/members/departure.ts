@@ -1,9 +1,12 @@
 /**
  * Stops a member gracefully: transfers leadership, then waits for pending requests to finish.
  *
- *     leader --(asks the other voters, one after the other)--> former leader --(a heartbeat later)--> free to stop
+ *     leader --(asks the other voters, one after the other)--> former leader --(the voters know)----> free to stop
  *       |                                                                                            ^
  *       +---------------------------(no other voter can take over)-----------------------------------+
+ *
+ * A voter that stalls during the handover still forwards requests to the former leader. If that member had left, the voter could not learn
+ * that they had no effect. So the former leader stays until each connected voter has shown it a later term.
  *
  * A stopping member refuses leadership. Otherwise members that stop at the same time would keep passing leadership to each other.
  */
@@ -14,6 +17,7 @@ export interface DepartureOwner {
   readonly memberId: MemberId;
   readonly heartbeatTicks: number;
   isUnreachable(member: MemberId): boolean;
+  send(message: Message): void;
   /** The other active voters, the best next leader first. */
   successors(): readonly MemberId[];
 }
@@ -25,10 +29,15 @@ export class Departure {
   /** Voters already asked to take over leadership. Each gets one attempt, which lasts up to an election timeout. */
   readonly #asked = new Set<MemberId>();
   #isForsaken = false;
-  /** The last tick at which this member was the leader. */
+  /** The last tick at which this member was the leader, or a voter may have taken it for the leader. */
   #ledUntilTick = Number.NEGATIVE_INFINITY;
   /** The last tick at which this member was not the leader. */
   #followedUntilTick = Number.NEGATIVE_INFINITY;
+  /** The last term that this member led while it was stopping. */
+  #ledTerm = Number.POSITIVE_INFINITY;
+  /** The latest term that each voter has shown since the stop began. */
+  readonly #terms = new Map<MemberId, number>();
+  #askedTermsTick = Number.NEGATIVE_INFINITY;
 
   constructor(owner: DepartureOwner) {
     this.#owner = owner;
@@ -54,15 +63,24 @@ export class Departure {
     const { raft } = this.#owner;
     if (raft.role !== 'leader') {
       this.#followedUntilTick = nowTick;
+      if (raft.term > this.#ledTerm) this.#awaitVoters(nowTick);
       return;
     }
     this.#ledUntilTick = nowTick;
     if (!this.#begun || this.#isForsaken) return;
+    this.#ledTerm = raft.term;
     const { transferee } = raft;
     if (transferee !== NO_MEMBER && !this.#owner.isUnreachable(transferee)) return;
     // A new leader has no successor until a follower has had the time to acknowledge it.
     const isNew = nowTick - this.#followedUntilTick <= 2 * this.#owner.heartbeatTicks;
     this.#isForsaken = !this.#handOver() && !isNew;
+  }
+
+  /** Call this with each message for Raft. A pre-vote and its grant name a term that has not begun. */
+  received(message: Message): void {
+    if (!this.#begun || message.type === 'pre-vote' || (message.type === 'pre-vote-response' && message.granted))
+      return;
+    this.#terms.set(message.from, Math.max(message.term, this.#terms.get(message.from) ?? 0));
   }
 
   /** A stopping member ignores requests to start an election. */
@@ -72,8 +90,8 @@ export class Departure {
   }
 
   /**
-   * True if this member may stop now. A former leader first waits one heartbeat interval, because peers may still be forwarding requests to
-   * it. Those peers then get a clear refusal instead of a broken connection.
+   * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know, so that the last forwarded
+   * requests get a clear refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);
@@ -85,6 +103,18 @@ export class Departure {
     const done = this.#done;
     this.#done = undefined;
     done?.();
+  }
+
+  /** Followers do not talk to each other, so this member asks. Every release refuses a pre-vote for an old term with its own term. */
+  #awaitVoters(nowTick: number): void {
+    const [owner, term] = [this.#owner, this.#ledTerm];
+    const unaware = this.#others().filter((id) => (this.#terms.get(id) ?? 0) <= term && !owner.isUnreachable(id));
+    if (unaware.length === 0) return;
+    this.#ledUntilTick = nowTick;
+    if (nowTick < this.#askedTermsTick + owner.heartbeatTicks / 2) return;
+    this.#askedTermsTick = nowTick;
+    for (const to of unaware)
+      owner.send({ type: 'pre-vote', from: owner.memberId, to, term, lastIndex: 0, lastTerm: 0, transfer: false });
   }
 
   /** Asks the best successor to take over leadership. Returns false if no voter is left to ask. */

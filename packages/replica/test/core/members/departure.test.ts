@@ -56,6 +56,30 @@ describe('a departure', () => {
     }
   });
 
+  it('waits for a voter that stalls, whose forwarded write then succeeds', () => {
+    const cluster = new VirtualCluster(3);
+    const [leader, stalled] = [cluster.theLeader, cluster.followers[0] as VirtualMember];
+    stalled.pause();
+    const write = stalled.execute({ kind: 'lease-grant', lease: 1n, ttlSeconds: 60, timeMs: 0 });
+    leader.put('a', 'b');
+    const departure = depart(leader);
+    cluster.run(4 * ELECTION_MS);
+    assert.deepEqual([leader.replica?.raft.role, departure.isOver], ['follower', false]);
+    stalled.release();
+    assert.ok(cluster.until(() => departure.isOver) < 3 * HEARTBEAT_MS);
+    leader.kill();
+    cluster.until(() => write.result !== undefined);
+    assert.equal(write.result?.ok, true);
+  });
+
+  it('does not wait for a voter that is dead', () => {
+    const cluster = new VirtualCluster(3);
+    cluster.followers[0]?.kill();
+    cluster.theLeader.put('a', 'b');
+    const departure = depart(cluster.theLeader);
+    assert.ok(cluster.until(() => departure.isOver) < 3 * HEARTBEAT_MS);
+  });
+
   it('asks the next member if the first one does not take over', () => {
     const cluster = new VirtualCluster(3);
     const [leaving, staying] = cluster.followers as [VirtualMember, VirtualMember];
