@@ -10,9 +10,19 @@ export const VALUE: string = 'x'.repeat(100_000);
 /** Requests, log entries, copies of VALUE in the log, and copies sent to the client. */
 export type Cost = readonly number[];
 
+/** The metrics of requests and of log entries. */
+type Counted = readonly [requests: RegExp, entries: RegExp];
+
 /** A status and a worker's requests for offers are left out, because their number depends on timing. */
-const REQUESTS = /^grpc_server_msg_received_total(?!.*"(?:Status|Dispatch)").* (\d+)$/gm;
-const ENTRIES = /^etcd_server_proposals_committed_total (\d+)$/gm;
+export const WITH_TIMERS: Counted = [
+  /^grpc_server_msg_received_total(?!.*"(?:Status|Dispatch)").* (\d+)$/gm,
+  /^etcd_server_proposals_committed_total (\d+)$/gm,
+];
+/** Renewals and the entries that note the date are left out too, because a call on a slow machine would always meet one. */
+const WITHOUT_TIMERS: Counted = [
+  /^grpc_server_msg_received_total(?!.*"(?:Status|Dispatch|LeaseKeepAlive)").* (\d+)$/gm,
+  /^etcd_server_apply_duration_seconds_count.*op="(?:Put|Txn|DeleteRange|LeaseGrant|LeaseRevoke)".* (\d+)$/gm,
+];
 const LOG_BYTES = /^etcd_disk_wal_write_bytes_total (\d+)$/gm;
 
 export class CostMeter {
@@ -38,10 +48,10 @@ export class CostMeter {
     return new CostMeter(store, link, endpoint);
   }
 
-  async costOf(work: () => Promise<unknown>): Promise<Cost> {
-    const before = await this.#totals();
+  async costOf(work: () => Promise<unknown>, counted: Counted = WITHOUT_TIMERS): Promise<Cost> {
+    const before = await this.#totals(counted);
     await work();
-    return (await this.#totals()).map((total, at) => Math.round(total - (before[at] ?? 0)));
+    return (await this.#totals(counted)).map((total, at) => Math.round(total - (before[at] ?? 0)));
   }
 
   /** Sums the metrics that each pattern matches. */
@@ -50,8 +60,8 @@ export class CostMeter {
     return patterns.map((pattern) => [...text.matchAll(pattern)].reduce((sum, [, count]) => sum + Number(count), 0));
   }
 
-  async #totals(): Promise<Cost> {
-    const [requests = 0, entries = 0, logBytes = 0] = await this.metrics(REQUESTS, ENTRIES, LOG_BYTES);
+  async #totals(counted: Counted): Promise<Cost> {
+    const [requests = 0, entries = 0, logBytes = 0] = await this.metrics(...counted, LOG_BYTES);
     return [requests, entries, logBytes / VALUE.length, this.link.bytesBack / VALUE.length];
   }
 }

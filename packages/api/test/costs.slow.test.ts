@@ -5,10 +5,10 @@ import { type TestContext, test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { JobError, op, type Store, when } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import { type Cost, CostMeter, VALUE } from './cost-meter.js';
+import { type Cost, CostMeter, VALUE, WITH_TIMERS } from './cost-meter.js';
 
 const PAGE = new URL('../../../../docs/reference/costs.md', import.meta.url);
-const [ROUNDS_MIN, ROUNDS_MAX] = [2, 20];
+const [ROUNDS_MIN, ROUNDS_MAX] = [2, 8];
 const HOUR_MS = 3_600_000;
 const JSON_VALUE = JSON.stringify(VALUE);
 
@@ -61,7 +61,7 @@ const LASTING: Record<string, readonly [method: string, start: (store: Store) =>
   'a worker': ['Dispatch', async (store) => void store.queue('q').work(() => {})],
 };
 
-/** Renewals and the server's own entries only add to a count, so the lowest is the call's. A busy machine needs more rounds. */
+/** One-time work and retries only add to a count, so the lowest is the call's. A busy machine may need more rounds. */
 async function lowest(name: string, measure: (round: number) => Promise<Cost>): Promise<Row> {
   const page = readFileSync(PAGE, 'utf8');
   let cost = await measure(0);
@@ -123,7 +123,7 @@ async function lastingRows(t: TestContext, [name, [method, start]]: [string, (ty
   await settled(0);
   // The server notes the date of the last write a little later.
   await sleep(5_000);
-  const idle = await meter.costOf(() => sleep(60_000));
+  const idle = await meter.costOf(() => sleep(60_000), WITH_TIMERS);
   const reconnect = await lowest(`${name} reconnects`, () =>
     meter.costOf(async () => {
       const before = await streams();

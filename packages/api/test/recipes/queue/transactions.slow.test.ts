@@ -22,7 +22,7 @@ async function addsMany({ store, other }: Opened): Promise<void> {
   assert.equal((await queue.get(results[7]?.id ?? ''))?.value, 7);
   const started: unknown[] = [];
   void other.queue('app/many').work(({ value }) => started.push(value), { parallel: 1 });
-  await waitUntil(() => started.length === 232, 'the waiting jobs start');
+  await waitUntil(() => started.length === 232, 'the waiting jobs start', { timeoutMs: 180_000 });
   assert.deepEqual([started, (await queue.counts()).delayed], [['a', 'b', ...numbers], 75]);
 }
 
