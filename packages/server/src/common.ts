@@ -19,6 +19,7 @@ export {
   type Problem,
   QUOTA_REMEDY,
   quorumOf,
+  slowDiskProblems,
   survivorRemark,
 } from './common/problems.js';
 export { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from './common/put-back.js';

@@ -16,6 +16,7 @@ import {
   type Problem,
   printable,
   quorumOf,
+  slowDiskProblems,
   survivorRemark,
 } from '@quorate/server/common';
 import { CliFailure, EXIT, table } from '../common/io.js';
@@ -187,7 +188,10 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
       ({ name }) =>
         `${name} has no join address, so it could not return after the loss of its disk: list all members in its SERVICE_RAFT_JOIN_ADDR`,
     )
-    .concat(backupProblems(viewsOf(rows)).filter(isFirstStart).map(remarkOf));
+    .concat(
+      backupProblems(viewsOf(rows)).filter(isFirstStart).map(remarkOf),
+      slowDiskProblems(viewsOf(rows)).map(remarkOf),
+    );
 }
 
 /** The check that the most advanced member knows. A lone member's last check is of a cluster that no longer exists. */

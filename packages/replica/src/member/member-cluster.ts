@@ -27,6 +27,7 @@ import type { UserDoor } from './user-door.js';
 interface Parts {
   readonly backup?: Pick<ContinuousBackup, 'status'> | undefined;
   readonly files?: Pick<FileCheck, 'damage'>;
+  readonly times?: { readonly slowSyncMs: number | undefined };
 }
 type Self = Pick<ReplicaOptions, 'clusterId' | 'memberId' | 'name'>;
 
@@ -62,6 +63,7 @@ export class MemberCluster implements Cluster {
     const check = this.#replica.checks.status;
     const { forces } = state.directory;
     const fileDamage = this.#parts.files?.damage;
+    const slowSyncMs = this.#parts.times?.slowSyncMs;
     const { voters, votersOutgoing } = status.config;
     const isMember = voters.includes(id) || votersOutgoing.includes(id);
     const role = state.directory.isRemoved(id) ? 'removed' : isMember ? status.role : 'learner';
@@ -89,6 +91,7 @@ export class MemberCluster implements Cluster {
       logBytes: wal.bytesAfter(snapshots.index),
       snapshotIndex: snapshots.index,
       ...(fileDamage !== undefined && { fileDamage }),
+      ...(slowSyncMs !== undefined && { slowSyncMs }),
       members: this.#members(state.directory.list()),
       clusterVersion: state.store.clusterVersion,
       ...(check && { check }),

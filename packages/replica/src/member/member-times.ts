@@ -36,6 +36,10 @@ type WorkTimes = Pick<
   | 'receivedSeconds'
 >;
 
+/** A disk is slow if each of its last SLOW_SYNCS syncs of the log has taken SLOW_SYNC_MS. One long sync is common on a healthy disk. */
+const SLOW_SYNCS = 3;
+const SLOW_SYNC_MS = 250;
+
 export class MemberTimes implements WorkListener {
   readonly #syncSeconds = new Histogram();
   readonly #writeSeconds = new Histogram();
@@ -55,8 +59,16 @@ export class MemberTimes implements WorkListener {
   };
   #slowApplies = 0;
   #lastCompactionMs: number | undefined;
+  /** Number of slow syncs in a row. */
+  #slowSyncs = 0;
+  /** See MemberStatus. */
+  slowSyncMs: number | undefined;
 
-  readonly synced = (milliseconds: number): void => this.#syncSeconds.observe(milliseconds / 1000);
+  readonly synced = (milliseconds: number): void => {
+    this.#syncSeconds.observe(milliseconds / 1000);
+    this.#slowSyncs = milliseconds < SLOW_SYNC_MS ? 0 : this.#slowSyncs + 1;
+    this.slowSyncMs = this.#slowSyncs < SLOW_SYNCS ? undefined : Math.round(milliseconds);
+  };
 
   readonly written = (milliseconds: number): void => this.#writeSeconds.observe(milliseconds / 1000);
 

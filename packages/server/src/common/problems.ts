@@ -98,3 +98,14 @@ export function survivorRemark(best: MemberLogEnd | undefined, refusing: string 
   }
   return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that answer`;
 }
+
+export const FASTER_DISK = 'use a faster volume, or take other load off it (docs/operating/monitoring.md)';
+
+export function slowDiskProblems(views: readonly MemberStatus[]): readonly Problem[] {
+  return views
+    .filter(({ slowSyncMs }) => slowSyncMs !== undefined)
+    .map(({ name, slowSyncMs }) => ({
+      title: `the disk of ${name} is slow`,
+      remedy: `a sync takes ${slowSyncMs} ms; ${FASTER_DISK}`,
+    }));
+}

@@ -5,7 +5,7 @@
 
 import type { HistogramSnapshot, Member, MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '../common/member-id.js';
-import { MAKE_ROOM } from '../common/problems.js';
+import { FASTER_DISK, MAKE_ROOM } from '../common/problems.js';
 import { type MemberAccess, statusAt } from '../http-api/member-status.js';
 import type { Log } from './log.js';
 
@@ -73,6 +73,8 @@ export class MemberWatch {
   readonly #followers = new Map<number, Silence>();
   #last: Sight | undefined;
   #isFull = false;
+  /** Time at which the disk was last seen to be slow. Undefined once its recovery is logged. */
+  #slowAtMs: number | undefined;
   #leaderlessSince: Sight | undefined;
   #complainedAtMs = -Infinity;
   #addresses: ReadonlyMap<number, string> = new Map();
@@ -93,6 +95,7 @@ export class MemberWatch {
     const reached = peers.filter(({ isConnected }) => isConnected).map(({ id }) => id);
     const sight: Sight = { atMs: this.#nowMs(), received, acknowledgements, reached, syncs, term: status.term };
     this.#lookAtStore(status);
+    this.#lookAtDisk(status, sight);
     this.#lookAtLeader(status, sight);
     if (status.role === 'leader') this.#lookAtFollowers(status, sight);
     else this.#followers.clear();
@@ -112,6 +115,17 @@ export class MemberWatch {
       const more = storeBytes < HEAP_SIGN * quotaBytes ? MORE_HEAP : MORE_MEMORY;
       const advice = `${MAKE_ROOM}, or ${more}`;
       this.#log.warn({ ...sizes, advice }, 'the store has reached its quota: writes that need more memory are refused');
+    }
+  }
+
+  /** A throttled volume is fast now and then, so a recovery counts only after REPEAT_MS. */
+  #lookAtDisk({ slowSyncMs: syncMs }: MemberStatus, { atMs }: Sight): void {
+    if (syncMs !== undefined) {
+      if (this.#slowAtMs === undefined) this.#log.warn({ syncMs, advice: FASTER_DISK }, 'the disk is slow');
+      this.#slowAtMs = atMs;
+    } else if (atMs - (this.#slowAtMs ?? Infinity) >= REPEAT_MS) {
+      this.#log.info('the disk is fast again');
+      this.#slowAtMs = undefined;
     }
   }
 
@@ -176,7 +190,7 @@ export class MemberWatch {
     const { electionMs } = this.#options;
     const advice =
       syncMs !== undefined && syncMs > electionMs / 2
-        ? `this member's disk takes ${syncMs} ms to make a write durable, and members wait ${electionMs} ms for each other: use a faster disk, or raise QUORATE_ELECTION_TIMEOUT (--election-timeout of quorate-etcd) on all members to four times that`
+        ? `this member's disk takes ${syncMs} ms to make a write durable, and an election takes about ten times that: ${FASTER_DISK}`
         : isMajority(answering.length + 1, status.members)
           ? 'the members reach each other but elect no leader: check the logs of the others, and the speed of their disks'
           : LOST_MAJORITY;

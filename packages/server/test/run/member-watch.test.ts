@@ -68,6 +68,18 @@ test('nothing is said of a cluster that is well', () => {
   assert.deepEqual(scene.said(), []);
 });
 
+test('a slow disk is reported once with its sync time, and again after a fast minute', () => {
+  const scene = new Scene();
+  const fast = scene.member.cluster.status();
+  for (const status of [{ ...fast, slowSyncMs: 600 }, fast, { ...fast, slowSyncMs: 700 }, fast]) {
+    scene.member.cluster.status = () => status;
+    scene.pass(30, 2, 3);
+  }
+  assert.deepEqual([scene.lines[0]?.['syncMs'], scene.said()], [600, ['warn: the disk is slow']]);
+  scene.pass(90, 2, 3);
+  assert.deepEqual(scene.said(), ['info: the disk is fast again']);
+});
+
 test('a full store is reported once, and again when it has free space', () => {
   const scene = new Scene();
   scene.pass(9, 2, 3);
@@ -120,7 +132,7 @@ test('a missing leader is reported with the reason and advice', async () => {
   const slow = new Scene();
   slow.pass(9, 2, 3);
   slow.syncs = { bounds: [1], cumulative: [0, 4], sum: 6 };
-  assert.match(await adviceWithout(slow, 2, 3), /disk takes 1500 ms to make a write durable, and members wait 500 ms/);
+  assert.match(await adviceWithout(slow, 2, 3), /disk takes 1500 ms to make a write durable, and an election takes/);
 
   const puzzled = new Scene();
   assert.match(await adviceWithout(puzzled, 2), /the members reach each other but elect no leader/);

@@ -264,6 +264,8 @@ export interface MemberStatus {
   readonly backup?: BackupStatus;
   /** The latest damage to this member's files. Absent if there was none since its start, or for a day. */
   readonly fileDamage?: FileDamage;
+  /** Milliseconds of the last sync of the log. Absent unless the last three have each taken 250 ms or more. */
+  readonly slowSyncMs?: number;
 }
 
 export interface Cluster {
@@ -434,7 +436,10 @@ export interface Member {
   readonly door: MemberDoor;
   /** Returns the member's counters and gauges. The call is cheap. */
   metrics(): MemberMetrics;
-  /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */
+  /**
+   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. A member that
+   * joins as a voter also has its vote by then.
+   */
   ready(): Promise<void>;
   /** Resolves when the member has stopped: with undefined after close(), with an error if it stopped by itself (disk failure, removal). */
   readonly stopped: Promise<Error | undefined>;
