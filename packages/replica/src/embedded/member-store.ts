@@ -68,7 +68,10 @@ export class MemberStore extends Store implements Member {
     door.configure(Object.fromEntries(given));
   }
 
-  /** Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. */
+  /**
+   * Resolves when this member can serve: it knows a leader and has applied everything that was committed when it started. A member that
+   * joins as a voter also has its vote by then.
+   */
   async ready(): Promise<void> {
     await this.#member.ready();
   }

@@ -227,6 +227,13 @@ export class ReplicaDoor implements ServedDoor {
     return !isVoter(this.#replica.state.config, this.header.memberId);
   }
 
+  awaitsPromotion(): boolean {
+    const { directory } = this.#replica.state;
+    const { memberId } = this.header;
+    // A member that has yet to apply its own addition cannot know that it is to stay a learner.
+    return this.isLearner() && (directory.get(memberId)?.promoteWhenCaughtUp ?? !directory.isRemoved(memberId));
+  }
+
   onLeaderChange(listener: (leaderId: number) => void): () => void {
     this.#leaderListeners.add(listener);
     return () => this.#leaderListeners.delete(listener);

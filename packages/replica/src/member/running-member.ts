@@ -142,7 +142,11 @@ export class RunningMember implements BareMember {
     });
     this.door = new ReplicaDoor(replica, options, this.#reports);
     this.#fileCheck = new FileCheck(replica, folder, options);
-    this.cluster = new MemberCluster(replica, options, { backup: this.#backup, files: this.#fileCheck });
+    this.cluster = new MemberCluster(replica, options, {
+      backup: this.#backup,
+      files: this.#fileCheck,
+      times: this.#times,
+    });
     this.#peerFinder = new PeerFinder(this.#driver, options);
     this.#roundTrips = new RoundTrips(() => replica.peers, options.transport);
     if (options.awaitDisk === 'brief') this.#awaitDisk();
@@ -189,8 +193,8 @@ export class RunningMember implements BareMember {
     for (;;) {
       const read = new Promise((resolve, reject) => this.#driver.replica.read(settler(resolve, reject)));
       const ended = await Promise.race([read.then(() => 'ready' as const, asOutcome), this.stopped]);
-      if (ended === 'ready') return;
-      if (ended !== 'again') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
+      if (ended === 'ready' && !this.door.awaitsPromotion()) return;
+      if (typeof ended !== 'string') throw ended ?? new QuorateError('stopped', 'rejected', 'this member has stopped');
       // Sleep before retrying. Without a leader, a read fails immediately, so a loop that never sleeps would keep the election timer
       // from firing.
       await sleep(this.#options.tickMs);

@@ -21,6 +21,11 @@ export abstract class ForwardingDoor {
     return (this.#inner() as Partial<ForwardingDoor>).instances?.();
   }
 
+  /** @internal */
+  awaitsPromotion(): boolean | undefined {
+    return (this.#inner() as Partial<ForwardingDoor>).awaitsPromotion?.();
+  }
+
   timeMs(): number {
     return this.#inner().timeMs();
   }

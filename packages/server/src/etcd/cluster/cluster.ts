@@ -63,7 +63,10 @@ export class ClusterService {
     const { cluster, headers } = this.#owner;
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
-        const messages = members.map(memberMessage);
+        // etcdctl prints the role in this response, so it is the one that was asked for. A list shows a learner until the promotion.
+        const messages = members.map((one) =>
+          memberMessage(one.id === memberId ? { ...one, voter: !request.isLearner } : one),
+        );
         const member = messages.find(({ ID }) => ID === BigInt(memberId));
         reply.ok({ header: headers.now(NO_REVISION), member, members: messages });
       },

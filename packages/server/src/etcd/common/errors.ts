@@ -162,3 +162,9 @@ export function messageTooLarge(bytes: number, bytesMax: number): RpcFailure {
   const message = `grpc: trying to send message larger than max (${bytes} vs. ${bytesMax})`;
   return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'Failed', message };
 }
+
+export const STARTING: RpcFailure = {
+  code: GRPC_CODES.UNAVAILABLE,
+  refusal: 'Starting',
+  message: 'this member is starting',
+};

@@ -25,7 +25,7 @@ import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
 import { claimOf } from '../../listen/claims.js';
-import { encodingFailed } from '../common/errors.js';
+import { encodingFailed, STARTING } from '../common/errors.js';
 import type { List, Reply, RpcFailure, Served } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
@@ -70,7 +70,6 @@ const NOT_POST: RpcFailure = {
   refusal: 'Unimplemented',
   message: 'Method Not Allowed',
 };
-const STARTING: RpcFailure = { code: GRPC_CODES.UNAVAILABLE, refusal: 'Starting', message: 'this member is starting' };
 const SLOW_BODY: RpcFailure = {
   code: GRPC_CODES.DEADLINE_EXCEEDED,
   refusal: 'DeadlineExceeded',
