@@ -8,8 +8,9 @@ x-member: &member
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
-  # Longer than SERVER_SHUTDOWN_TIMEOUT and the two seconds that a hanging disk gets.
-  stop_grace_period: 10s
+  # A stop usually ends within SERVER_SHUTDOWN_TIMEOUT. A member that has lost files first writes all its data again,
+  # and gives up by itself after 20 s without progress.
+  stop_grace_period: 5m
   healthcheck:
     test:
       - CMD

@@ -19,7 +19,7 @@ export const storage: readonly Mutant[] = [
     name: 'writes-after-a-standstill',
     planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
-    edits: [inReplica('adapters/disk/file-disk', 'if (this.#lock?.isDoubtful !== true)', 'if (this.#lock !== null)')],
+    edits: [inReplica('adapters/disk/file-disk', '!(lock.isDoubtful || BY_PATH.has(operation))', 'lock !== null')],
     test: replicaTest('adapters/disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },

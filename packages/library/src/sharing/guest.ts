@@ -13,11 +13,11 @@ export const HELLO: number = 0x0a;
 
 export class Guest {
   readonly greeting: Greeting;
-  /** Resolves when the host has gone, or after close(). */
-  readonly ended: Promise<void>;
+  /** Resolves when the host has gone, or after close(). A host that stops with an error of the disk sends that error after its greeting. */
+  readonly ended: Promise<Error | undefined>;
   readonly #socket: Socket;
 
-  private constructor(socket: Socket, greeting: Greeting, ended: Promise<void>) {
+  private constructor(socket: Socket, greeting: Greeting, ended: Guest['ended']) {
     this.#socket = socket;
     this.greeting = greeting;
     this.ended = ended;
@@ -27,8 +27,11 @@ export class Guest {
   static attach(file: SocketFile, signal: AbortSignal): Promise<Guest | undefined> {
     return new Promise((resolve, reject) => {
       const socket = connect({ path: file.address });
-      const ended = new Promise<void>((closed) => void socket.once('close', () => closed()));
       let text = '';
+      const ended = new Promise((closed) => void socket.once('close', closed)).then(() => {
+        const message = text.slice(text.indexOf('\n') + 1);
+        return message === '' ? undefined : new Error(message);
+      });
       socket.setEncoding('utf8').on('data', (more: string) => {
         text += more;
         if (!text.endsWith('\n')) return;

@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { BackupStatus, OpenOptions } from '@quorate/replica';
+import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { faultsTo } from '@quorate/replica/serving';
 import { memberSettings, open as openMember, unusable } from '@quorate/replica/starting';
 import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
@@ -36,6 +36,8 @@ export class Host {
   readonly #server: Server = createServer((socket) => this.#accept(socket));
   /** The connections that do not belong to the gRPC server. */
   readonly #sockets = new Set<Socket>();
+  /** The idle connections of guests, among #sockets. */
+  readonly #guests = new WeakSet<Socket>();
   #checks: NodeJS.Timeout | undefined;
   readonly #onFault: (error: unknown) => void;
   /** Loaded at the first request, because most hosts never get one. */
@@ -54,7 +56,12 @@ export class Host {
     member.door.onStop(() => void this.#stopServing());
     // The guests learn of the end only now, because they could not have locked the directory earlier.
     this.ended = member.stopped.then(async (error) => {
-      for (const socket of this.#sockets) socket.destroy();
+      // An error of the disk concerns every process, and may say how to get the data back.
+      const isDiskError = error instanceof QuorateError && error.code === 'disk';
+      for (const socket of this.#sockets) {
+        if (isDiskError && this.#guests.has(socket)) socket.write(error.message);
+        socket.destroy();
+      }
       await this.#stopServing();
       return error;
     });
@@ -107,7 +114,7 @@ export class Host {
   #restoreSocket(): void {
     if (this.#file.exists) return;
     this.#server.close();
-    // The next check tries again. If the whole directory is gone, the member makes it again.
+    // The next check tries again. If the whole directory is gone, the member stops.
     this.#listen().catch(() => {});
   }
 
@@ -117,6 +124,7 @@ export class Host {
     socket.once('close', () => this.#sockets.delete(socket));
     socket.once('data', (head: Buffer) => {
       if (head[0] === HELLO) {
+        this.#guests.add(socket);
         socket.write(this.#greeting);
       } else if (HTTP_1.test(head.toString('latin1', 0, 8))) {
         socket.pause().unshift(head);

@@ -1,12 +1,13 @@
 /** Tests that the stores on a shared data directory go on when their host closes, dies or pauses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { chmodSync, renameSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
 import { Numbering } from '@quorate/api/store/numbering';
+import { restore } from '@quorate/replica';
 import { claimsIn, lockDirectory } from '@quorate/replica/machine';
 import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';
 import { CONDITION_TIMEOUT_MS, waitUntil } from '@quorate/testkit';
@@ -235,6 +236,17 @@ test('a store that cannot take over says why, and goes on as soon as it can', as
   await waitUntil(() => scene.warnings.some((text) => text.includes('does not share it')));
   lock.release();
   assert.equal(await textAt(guest, 'a'), 'b');
+});
+
+test('every store learns of the backup of a removed directory, and goes on after the restore', async (t) => {
+  const scene = new Scene(t);
+  const stores = [await scene.open(), await scene.open()];
+  await stores[1]?.kv.put('a', 'b');
+  rmSync(scene.dir, { recursive: true, maxRetries: 3 });
+  const files = () => scene.warnings.flatMap((text) => /has no host.*snapshot restore (\S+)/.exec(text)?.[1] ?? []);
+  await waitUntil(() => files().length === stores.length);
+  await restore({ source: readFileSync(files()[0] ?? ''), dir: scene.dir });
+  for (const store of stores) assert.equal(await textAt(store, 'a'), 'b');
 });
 
 test('another user cannot attach', { skip: process.getuid?.() !== 0 && 'only root can change its user' }, async (t) => {

@@ -73,6 +73,8 @@ export interface MemberBackendOptions {
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
   /** Makes calls outlast the loss of a leader. @internal */
   readonly repeated?: RepeatedCalls | undefined;
+  /** See ServedDoor. @internal */
+  readonly fileLoss?: () => Error | undefined;
 }
 
 /** The options of a write. `limits` comes from the dialect of MemberKv. */
@@ -92,6 +94,7 @@ export class MemberBackend implements Backend {
   readonly #fairShare: FairShare | undefined;
   readonly #checkRead: MemberBackendOptions['checkRead'];
   readonly #repeated: RepeatedCalls | undefined;
+  readonly #fileLoss: MemberBackendOptions['fileLoss'];
   readonly #closed = new AbortController();
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
@@ -104,6 +107,7 @@ export class MemberBackend implements Backend {
     this.#door = door;
     this.#checkRead = options.checkRead;
     this.#newLeaseId = newLeaseId;
+    this.#fileLoss = options.fileLoss;
     this.#repeated = options.repeated;
     this.#fairShare = options.isSimulated === true ? undefined : new FairShare();
     const owner = {
@@ -291,8 +295,9 @@ export class MemberBackend implements Backend {
       begin((result) => {
         isAnswered = true;
         try {
-          if (result.ok) resolve(convert(result.value));
-          else reject('isNumbered' in result ? numbered(toError(result)) : toError(result));
+          if (result.ok) return resolve(convert(result.value));
+          const error = toError({ ...result, message: this.#fileLoss?.()?.message ?? result.message });
+          reject('isNumbered' in result ? numbered(error) : error);
         } catch (error) {
           reject(error);
         }

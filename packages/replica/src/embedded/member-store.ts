@@ -116,5 +116,10 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     hasPeers: () => door.hasPeers === true,
     isBehind: () => door.behind !== undefined,
   });
-  return new MemberStore(member, { clock: systemClock, callTimeoutMs: requestTimeoutMs, repeated });
+  return new MemberStore(member, {
+    clock: systemClock,
+    callTimeoutMs: requestTimeoutMs,
+    repeated,
+    fileLoss: () => door.fileLoss,
+  });
 }

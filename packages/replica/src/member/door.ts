@@ -92,6 +92,7 @@ export class ReplicaDoor implements ServedDoor {
   readonly header: DoorHeader;
   readonly reports: Reports | undefined;
   awaitsRepair = false;
+  fileLoss: QuorateError | undefined;
   readonly #replica: Replica;
   readonly #options: DoorOptions;
   readonly #leaderListeners = new Set<(leaderId: number) => void>();

@@ -12,6 +12,8 @@ const WARNING_TRACE: Tracer = {
         'The store writes its data again from memory. Keep cleanups and builds out of its data directory. To erase a store, await close() first';
       process.emitWarning(`${reason}. ${advice}`, { code: 'QUORATE_DIRECTORY' });
     }
+    if (name === 'halted' && 'hasLostFiles' in data)
+      process.emitWarning((data as unknown as TraceEvents['halted']).reason, { code: 'QUORATE_DIRECTORY' });
     if (name !== 'snapshot-contradicts') return;
     const { reason, kept } = data as unknown as TraceEvents['snapshot-contradicts'];
     const problem = `the leader's data contradicts this member's, which is now in ${kept}: ${reason}`;

@@ -1,5 +1,6 @@
 /** A running member. Wires the replica, network and data directory to the public API. */
 
+import { whileGrowing } from '../adapters/disk/growth.js';
 import { nodeLoop } from '../adapters/system/event-loop.js';
 import { nodePlatform } from '../adapters/system/platform.js';
 import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
@@ -9,7 +10,7 @@ import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
 import type { RecoveredState } from '../core/boot/recovery.js';
 import { Driver, type HaltReason } from '../core/driver.js';
 import { encodePeerView } from '../core/members/peer-view.js';
-import type { Network, NetworkInput, PeerAddress } from '../seams/index.js';
+import { DiskError, type Network, type NetworkInput, type PeerAddress } from '../seams/index.js';
 import { reportFrameKind } from '../wire/reports.js';
 import { VERSIONS } from '../wire/versions.js';
 import type { MemberSettings } from './arguments/options.js';
@@ -27,6 +28,7 @@ import { requestRepair } from './repair/repair.js';
 import type { Journal } from './reports/journal.js';
 import { LogProgress } from './reports/log-progress.js';
 import { Reports } from './reports/reports.js';
+import { rescue } from './rescue.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
 import type { ContinuousBackup } from './upload/continuous-backup.js';
@@ -34,10 +36,14 @@ import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;
-/** Milliseconds that shutdown waits for the disk to replace lost files, or before a repair, which needs the data directory unlocked. */
+/** Milliseconds that shutdown waits for the disk before a repair, which needs the data directory unlocked. */
 const REPAIR_GRACE_MS = 60_000;
-/** Milliseconds that shutdown waits for the last probe of the files, which may have to claim a removed directory again. */
+/** Milliseconds that shutdown waits for the last probe of the files. */
 const PROBE_GRACE_MS = 5_000;
+/** Milliseconds without progress after which shutdown gives up replacing lost files. The systemd unit must allow more. */
+const STALL_MS = 20_000;
+const LOCK_GONE =
+  'its lock file is gone, so the directory was removed, moved or replaced, or another process has taken it';
 /**
  * Maximum number of serializable reads since the last log write for which the member still counts as idle. A busier member must not block
  * the main thread on a log write.
@@ -87,6 +93,8 @@ export class RunningMember implements BareMember {
   readonly #peerFinder: PeerFinder;
   readonly #backup: ContinuousBackup | undefined;
   readonly #fileCheck: FileCheck;
+  /** Index of the log's last entry at the start. */
+  readonly #startIndex: number;
   #settleStopped: (reason: Error | undefined) => void = () => {};
   #haltError: QuorateError | undefined;
   #closing: Promise<void> | undefined;
@@ -128,6 +136,7 @@ export class RunningMember implements BareMember {
     this.#backup = options.startBackup?.(options, seams, this.#driver);
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
+    this.#startIndex = replica.raft.lastIndex;
     const progress = new LogProgress(systemClock, replica);
     this.#reports = new Reports({
       progress,
@@ -168,7 +177,6 @@ export class RunningMember implements BareMember {
       throw member.#haltError ?? error;
     }
     if (member.#haltError === undefined) {
-      folder.outlastRemoval();
       member.#fileCheck.start();
       member.#hurryIfAlone();
       if (options.listen !== undefined) {
@@ -228,32 +236,50 @@ export class RunningMember implements BareMember {
     this.#driver.replica.drain(this.#endWait);
     await within(timeoutMs, drained);
     if (backup !== undefined) await within(leftMs(), new Promise<void>((resolve) => backup.finish(resolve)));
-    await this.#shutDown(await this.#saveFiles(), leftMs());
+    await this.#saveFiles();
+    await this.#shutDown(this.door.fileLoss, leftMs());
   }
 
-  /** Replaces lost files while the data is still in memory, even after the timeout of close(). Returns an error if that fails. */
-  async #saveFiles(): Promise<QuorateError | undefined> {
-    if (this.#haltError !== undefined || this.#folder.disk.watch.hang !== undefined) return undefined;
+  /** Replaces lost files while the data is still in memory, even after the timeout of close(). Halts the member if that fails. */
+  async #saveFiles(): Promise<void> {
+    if (this.#haltError !== undefined || this.#folder.disk.watch.hang !== undefined) return;
+    const { disk, ownership } = this.#folder;
     const files = this.#fileCheck;
     const halted = new Promise<void>((resolve) => {
       this.#endWait = resolve;
     });
-    await within(PROBE_GRACE_MS, Promise.race([files.probe().catch(this.#options.faulted), halted]));
-    await within(REPAIR_GRACE_MS, Promise.race([files.whole().catch(this.#options.faulted), halted]));
-    const { damage } = files;
-    if (damage === undefined || damage.isReplaced) return undefined;
-    const reason = `this member stops before it could write its files again: ${damage.reason}`;
-    this.#options.trace.event('halted', { reason });
-    this.#haltError ??= new QuorateError('disk', 'unknown', reason);
-    return this.#haltError;
+    const confirm = (): Promise<void> => new Promise((resolve) => ownership.confirm(() => resolve()));
+    await within(PROBE_GRACE_MS, Promise.race([files.probe().then(confirm, this.#options.faulted), halted]));
+    await whileGrowing(disk.root, STALL_MS, Promise.race([files.whole().catch(this.#options.faulted), halted]));
+    if (files.damage?.isReplaced === false || ownership.isLost)
+      this.#driver.escaped(new DiskError('io', 'write', disk.root, `no progress for ${STALL_MS / 1000} s`));
+  }
+
+  /** Rescues the data if the member halts without its files. Returns the error that says so. */
+  #rescue(cause: DiskError): QuorateError | undefined {
+    const { disk, ownership } = this.#folder;
+    const { damage } = this.#fileCheck;
+    // `rm -r` may reach the lock file last, after another missing file has halted the member.
+    if (!ownership.isLost && damage?.isReplaced !== false && cause.code !== 'not-found') return undefined;
+    const problem = ownership.isLost
+      ? `because it has lost the directory ${disk.root}: ${LOCK_GONE}`
+      : `before it could write its files again: ${damage?.reason ?? 'a file is missing'} (${cause.message})`;
+    const advice = rescue(this.#driver.replica.state, {
+      ...this.#options,
+      dir: disk.root,
+      startIndex: this.#startIndex,
+    });
+    return new QuorateError('disk', 'unknown', `this member stops ${problem}. ${advice}`, { cause });
   }
 
   /** Shuts the member down after its replica has halted, for example because the disk failed. */
   #halted(reason: HaltReason): void {
-    const error = haltError(reason);
+    const fileLoss = reason instanceof DiskError ? this.#rescue(reason) : undefined;
+    const error = fileLoss ?? haltError(reason);
+    this.door.fileLoss = fileLoss;
     this.#haltError = error;
     this.door.awaitsRepair = error.code === 'corrupt' && this.#options.repair;
-    this.#options.trace.event('halted', { reason: error.message });
+    this.#options.trace.event('halted', { reason: error.message, ...(fileLoss && { hasLostFiles: true }) });
     this.#closing ??= this.#shutDown(error, this.door.awaitsRepair ? REPAIR_GRACE_MS : DISK_GRACE_MS);
     this.#endWait();
   }

@@ -105,7 +105,7 @@ export interface TraceEvents {
   /** An operation on the data directory has exceeded `diskTimeoutMs`. Repeated once a minute. */
   'disk-hangs': DiskDelay;
   'disk-recovered': DiskDelay;
-  halted: { reason: string };
+  halted: { reason: string; hasLostFiles?: boolean };
   'certificates-changed': { expireAt: string };
   /** A certificate expires in less than two weeks, or has already expired. */
   'certificate-expires': { file: string; expireAt: string; isOver: boolean };

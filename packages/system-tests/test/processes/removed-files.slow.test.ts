@@ -1,36 +1,93 @@
-/** A cleanup removes the files of all members while they run. The members are then killed. */
+/** A cleanup removes the files or the directories of running members. */
 import assert from 'node:assert/strict';
-import { readdirSync, rmSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdtempSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
+import { open } from '@quorate/replica';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { bringAllBack, startCluster, underLoad } from './support.js';
 
-const CLEANUPS: Record<string, (dir: string) => void> = {
-  logs: (dir) => readdirSync(path.join(dir, 'wal')).forEach((name) => rmSync(path.join(dir, 'wal', name))),
-  directories: (dir) => rmSync(dir, { recursive: true, maxRetries: 3 }),
-};
+function removeLogs(dir: string): void {
+  for (const name of readdirSync(path.join(dir, 'wal'))) rmSync(path.join(dir, 'wal', name));
+}
 
 for (const size of [1, 3]) {
-  for (const [what, clean] of Object.entries(CLEANUPS)) {
-    test(`a cluster of ${size} reports the removal of its ${what}, and loses no write`, async (t) => {
-      const cluster = await startCluster({ size });
-      t.after(() => cluster.stop());
-      await underLoad(cluster, async () => {
-        const begunMs = performance.now();
-        for (const { name } of cluster.members) clean(path.join(cluster.folder, name));
-        for (const member of cluster.members) {
-          await member.waitLog(/file-replaced.*wal\/\d+\.log/);
-          const isWhole = async () => (await member.status())?.fileDamage?.isReplaced === true;
-          await cluster.waitFor(isWhole, `${member.name} has replaced every file`);
-        }
-        t.diagnostic(`replaced after ${Math.round(performance.now() - begunMs)} ms`);
-        const { code, out } = await quorate(['status', '--strict', '-e', cluster.addresses().join()]);
-        assert.equal(code, 1);
-        assert.equal(out.match(/lost a file .*another program has removed.*has written its data again/g)?.length, size);
-        await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
-        await bringAllBack(cluster);
-      });
+  test(`a cluster of ${size} reports the removal of its logs, and loses no write`, async (t) => {
+    const cluster = await startCluster({ size });
+    t.after(() => cluster.stop());
+    await underLoad(cluster, async () => {
+      const begunMs = performance.now();
+      for (const { name } of cluster.members) removeLogs(path.join(cluster.folder, name));
+      for (const member of cluster.members) {
+        await member.waitLog(/file-replaced.*wal\/\d+\.log/);
+        const isWhole = async () => (await member.status())?.fileDamage?.isReplaced === true;
+        await cluster.waitFor(isWhole, `${member.name} has replaced every file`);
+      }
+      t.diagnostic(`replaced after ${Math.round(performance.now() - begunMs)} ms`);
+      const { code, out } = await quorate(['status', '--strict', '-e', cluster.addresses().join()]);
+      assert.equal(code, 1);
+      assert.equal(out.match(/lost a file .*another program has removed.*has written its data again/g)?.length, size);
+      await Promise.all(cluster.members.map((member) => member.kill('SIGKILL')));
+      await bringAllBack(cluster);
     });
-  }
+  });
 }
+
+/** Runs the command at the end of an error, as a shell reads it. */
+async function runAdvice(message: string): Promise<void> {
+  const command = /run: (quorate .*)$/.exec(message)?.[1] ?? assert.fail(message);
+  const script = `quorate() { printf '%s\\n' "$@"; }; ${command}`;
+  const words = execFileSync('sh', ['-c', script], { encoding: 'utf8' }).trimEnd().split('\n');
+  assert.equal(statSync(words[2] ?? '').mode & 0o777, 0o600);
+  const { code, err } = await quorate(words);
+  assert.equal(code, 0, err);
+}
+
+for (const first of ['lock-', 'wal', 'identity']) {
+  test(`the printed command restores a lone member whose directory was removed, ${first}* first`, async (t) => {
+    const cluster = await startCluster({ size: 1 });
+    t.after(() => cluster.stop());
+    await underLoad(cluster, async () => {
+      const member = cluster.members[0] ?? assert.fail();
+      const dir = member.dataDirectory;
+      const how = { recursive: true, force: true, maxRetries: 3 };
+      for (const name of readdirSync(dir)) if (name.startsWith(first)) rmSync(path.join(dir, name), how);
+      await member.waitLog(/file-replaced|halted/);
+      rmSync(dir, how);
+      assert.equal((await member.waitExit()).code, 1);
+      assert.equal(existsSync(dir), false);
+      await runAdvice(await member.waitLog(/^quorate: this member/));
+      await bringAllBack(cluster);
+    });
+  });
+}
+
+test('a member of three stops without a backup if its directory is removed, and joins again', async (t) => {
+  const cluster = await startCluster({ size: 3 });
+  t.after(() => cluster.stop());
+  await underLoad(cluster, async () => {
+    const member = cluster.members[2] ?? assert.fail();
+    rmSync(member.dataDirectory, { recursive: true, maxRetries: 3 });
+    assert.equal((await member.waitExit()).code, 1);
+    await member.waitLog(/The other members have the data/);
+    assert.doesNotMatch(readdirSync(cluster.folder).join(), /rescued/);
+    await bringAllBack(cluster);
+  });
+});
+
+test('the command in the error of an embedded store restores keys and users, whatever the path', async (t) => {
+  const root = mkdtempSync(path.join(tmpdir(), 'quorate-removed-'));
+  const options = { dir: path.join(root, "Ann's $HOME data"), name: 'my app', trace: { event() {} } };
+  let store = await open(options);
+  t.after(() => store.close().then(() => rmSync(root, { recursive: true })));
+  await store.auth.addUser('ann', 'a long password of Ann');
+  await store.kv.put('a', 'b');
+  rmSync(options.dir, { recursive: true, maxRetries: 3 });
+  await store.close();
+  await runAdvice(String(await store.stopped));
+  store = await open(options);
+  assert.equal(String((await store.kv.get('a'))?.value), 'b');
+  assert.deepEqual(await store.auth.users(), ['ann']);
+});

@@ -10,10 +10,10 @@
  * those machines that it is alive, the holder regularly updates its claim's mtime (core/ownership/ownership.ts). Another machine may revoke
  * the claim only after `stillMs` without such a renewal (core/ownership/takeover.ts).
  *
- * A holder whose claim is gone has lost the directory, with one exception: see reclaimIf().
+ * A holder whose claim is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
  */
 import { randomInt } from 'node:crypto';
-import { existsSync, realpathSync } from 'node:fs';
+import { realpathSync } from 'node:fs';
 import { HeldDirectory, type Ownership } from '../../core/ownership/ownership.js';
 import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
@@ -22,23 +22,19 @@ import { later } from '../system/timers.js';
 import { WakefulClock } from '../system/wakeful-clock.js';
 import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
-import { makeFolder } from './make-directory.js';
 import { OwnClaim } from './own-claim.js';
 
 export interface DirectoryLock extends Ownership {
   /** Name of the lock file, whose mtime changes with each renewal. */
   readonly file: string;
-  /**
-   * Lets the holder claim the directory again if another program deletes its claim, as `rm -r` does. `isVacant` must return false if any
-   * other process may have stored data there meanwhile.
-   */
-  reclaimIf(isVacant: () => boolean): void;
+  /** True once a renewal has found the lock file gone. */
+  readonly isLost: boolean;
   /** Releases the directory. A second call does nothing. */
   release(): void;
 }
 
 export interface DirectoryLockOptions {
-  /** Called once if another process takes over the directory. The caller must then stop using the directory. */
+  /** Called once if the lock file is gone. The caller must then stop using the directory. */
   readonly lost?: (error: DiskError) => void;
   /**
    * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not renew its lock file in
@@ -70,8 +66,11 @@ const SILENT_SHARE = 0.2;
  */
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
-/** Number of looks for which a holder without a claim waits, because `rm -r` may delete the claim first and the data later. */
-const VACANCY_LOOKS = 8;
+/**
+ * Milliseconds for which a holder without a lock file stands still before it reports the loss. A test may be removing the parent directory
+ * too, and that removal would fail if the member saved its backup there meanwhile.
+ */
+const LOSS_PAUSE_MS = 500;
 
 /** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
 export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
@@ -95,10 +94,8 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
 class ClaimedDirectory implements DirectoryLock {
   readonly #folder: string;
   readonly #held: HeldDirectory;
-  #own: OwnClaim;
-  #isVacant: (() => boolean) | undefined;
-  /** The attempt to claim the directory again. It stays here if it has failed. */
-  #reclaiming: Promise<DiskError | undefined> | undefined;
+  readonly #own: OwnClaim;
+  isLost = false;
   #isReleased = false;
 
   constructor(folder: string, own: OwnClaim, { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions) {
@@ -119,15 +116,11 @@ class ClaimedDirectory implements DirectoryLock {
   }
 
   get isDoubtful(): boolean {
-    return this.#reclaiming !== undefined || this.#held.isDoubtful;
+    return this.isLost || this.#held.isDoubtful;
   }
 
   confirm(done: (error: DiskError | undefined) => void): void {
     this.#held.confirm(done);
-  }
-
-  reclaimIf(isVacant: () => boolean): void {
-    this.#isVacant = isVacant;
   }
 
   release(): void {
@@ -138,39 +131,11 @@ class ClaimedDirectory implements DirectoryLock {
   }
 
   #renew(done: (error: DiskError | undefined) => void): void {
-    const own = this.#own;
-    own.renew((error) => {
-      if (error?.code !== 'not-found' || this.#isVacant === undefined) return done(error);
-      if (own !== this.#own) return this.#renew(done);
-      this.#reclaiming ??= this.#reclaim(this.#isVacant).then(
-        (isClaimed) => (isClaimed ? undefined : error),
-        () => error,
-      );
-      void this.#reclaiming.then(done);
+    this.#own.renew((error) => {
+      if (error?.code !== 'not-found' || this.#isReleased) return done(error);
+      this.isLost = true;
+      later(() => done(error), LOSS_PAUSE_MS);
     });
-  }
-
-  /** Writes a new claim if the directory turns out to be vacant. Returns whether this process holds the directory again. */
-  async #reclaim(isVacant: () => boolean): Promise<boolean> {
-    const isContested = (own?: OwnClaim): boolean =>
-      this.#isReleased || (existsSync(this.#folder) && claimsIn(this.#folder).some((name) => name !== own?.name));
-    for (let look = 0; look === 0 || !isVacant(); look += 1) {
-      // A directory that was only moved still has all data. A second copy would let the same member run twice.
-      if (look === VACANCY_LOOKS || !this.#own.isDeleted || isContested()) return false;
-      await pause(LOOK_MS);
-    }
-    if (isContested()) return false;
-    await makeFolder(this.#folder);
-    const own = await OwnClaim.write(this.#folder, this.#own.claim.mayAttach === true);
-    if (isContested(own) || !isVacant()) {
-      own.release();
-      return false;
-    }
-    this.#own.release();
-    this.#own = own;
-    this.#reclaiming = undefined;
-    own.watch(() => this.confirm(() => {}));
-    return true;
   }
 
   /**

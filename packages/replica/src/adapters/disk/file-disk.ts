@@ -43,6 +43,8 @@ import { toDiskError } from './to-disk-error.js';
 const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
+/** Operations that always confirm the lock first. They go by path, where an operator may just have put another directory, or left none. */
+const BY_PATH: ReadonlySet<string> = new Set(['make directory', 'create', 'rename', 'remove']);
 
 interface OpenFile {
   readonly fd: number;
@@ -156,7 +158,7 @@ export class FileDisk implements Disk {
 
   makeDirectory(directory: string, done: DiskDone): void {
     this.#run('make directory', [directory], done, (finished) => {
-      makeFolder(this.#path(directory)).then(() => finished(null), finished);
+      makeFolder(this.#path(directory), this.root).then(() => finished(null), finished);
     });
   }
 
@@ -276,8 +278,9 @@ export class FileDisk implements Disk {
         }
         this.#closeIfIdle();
       };
-      if (this.#lock?.isDoubtful !== true) start(finished);
-      else this.#lock.confirm((error) => (error === undefined ? start(finished) : finished(error)));
+      const lock = this.#lock;
+      if (lock === undefined || !(lock.isDoubtful || BY_PATH.has(operation))) start(finished);
+      else lock.confirm((error) => (error !== undefined && lock.isDoubtful ? finished(error) : start(finished)));
     });
   }
 

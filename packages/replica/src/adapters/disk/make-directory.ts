@@ -9,9 +9,9 @@ import { mkdir, open, stat } from 'node:fs/promises';
 import { dirname } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 
-/** Creates the directory. On failure, rejects with an error that names the path and the cause. */
-export async function makeFolder(folder: string): Promise<void> {
-  const missing = await missingFolders(folder, isFolder);
+/** Creates the directory, but never its ancestor `below`. On failure, rejects with an error that names the path and the cause. */
+export async function makeFolder(folder: string, below?: string): Promise<void> {
+  const missing = await missingFolders(folder, async (path) => path === below || (await isFolder(path)));
   for (const one of missing) await makeOne(one);
   // Sync even if the directory already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, folder])) await syncNameOf(one);

@@ -1,6 +1,6 @@
 /** This process's claim to a data directory: the lock file and its kernel lock. directory-lock.ts decides whether the claim counts. */
 import { randomInt } from 'node:crypto';
-import { closeSync, type FSWatcher, fstatSync, openSync, utimes, watch, writeFileSync } from 'node:fs';
+import { type FSWatcher, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { DiskDone } from '../../seams/index.js';
 import { holdByKernel, type KernelLock } from '../system/kernel-lock.js';
@@ -13,8 +13,6 @@ export class OwnClaim {
   readonly claim: DirectoryClaim;
   readonly #folder: string;
   readonly #lock: KernelLock | undefined;
-  /** Descriptor of the lock file. Undefined on Windows, where the name of an open file may outlast its removal. */
-  readonly #fd: number | undefined;
   #watcher: FSWatcher | undefined;
   /**
    * The lock file's mtime in seconds. Each renewal adds one second instead of reading the clock, so the mtime changes even if the clock is
@@ -28,7 +26,6 @@ export class OwnClaim {
     this.#folder = folder;
     this.#lock = lock;
     writeFileSync(join(folder, name), JSON.stringify(this.claim), { mode: 0o644, flag: 'wx' });
-    this.#fd = operatingSystem().removesOpenFiles ? openSync(join(folder, name), 'r') : undefined;
   }
 
   static async write(folder: string, mayAttach: boolean): Promise<OwnClaim> {
@@ -41,11 +38,6 @@ export class OwnClaim {
       lock?.release();
       throw toDiskError('lock', folder, error);
     }
-  }
-
-  /** Whether a lock file that is missing from its path was deleted, rather than moved. Windows cannot move a directory in use. */
-  get isDeleted(): boolean {
-    return this.#fd === undefined || fstatSync(this.#fd).nlink === 0;
   }
 
   renew(done: DiskDone): void {
@@ -76,7 +68,6 @@ export class OwnClaim {
   release(): void {
     this.#watcher?.close();
     try {
-      if (this.#fd !== undefined) closeSync(this.#fd);
       removeClaim(this.#folder, this.name);
     } catch {
       // Ignore a failure to delete the lock file, for example on a read-only file system. The leftover file is harmless, because it counts

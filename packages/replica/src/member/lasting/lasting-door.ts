@@ -83,6 +83,10 @@ export class LastingDoor
     this.follow(door);
   }
 
+  get fileLoss(): Error | undefined {
+    return this.#door.fileLoss;
+  }
+
   /** Turns to a new member. Requests go on waiting until resume(). */
   follow(door: ServedDoor): void {
     this.#door = door;

@@ -5,9 +5,7 @@ import { FileDisk } from '../../adapters/disk/file-disk.js';
 import { makeFolder } from '../../adapters/disk/make-directory.js';
 import { operatingSystem } from '../../adapters/system/operating-system.js';
 import { forget, repeatedly } from '../../adapters/system/timers.js';
-import type { Ownership } from '../../core/ownership/ownership.js';
 import type { Tracer } from '../../seams/index.js';
-import { IDENTITY_FILE, WAL_DIRECTORY } from '../../wal/wal.js';
 import { unusable } from '../interface/data-directory.js';
 
 const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';
@@ -19,7 +17,7 @@ export class OpenDirectory {
   readonly disk: FileDisk;
   readonly #lock: DirectoryLock;
   #looking: NodeJS.Timeout | undefined;
-  /** Handles errors thrown by disk callbacks. Also called with a DiskError if another process takes over the directory. */
+  /** Handles errors thrown by disk callbacks. Also called with a DiskError if the lock file is gone. */
   escaped: (error: unknown) => void = () => {};
 
   private constructor(lock: DirectoryLock, path: string) {
@@ -32,7 +30,7 @@ export class OpenDirectory {
   }
 
   /** This member's renewable lock on the data directory. */
-  get ownership(): Ownership {
+  get ownership(): Omit<DirectoryLock, 'release'> {
     return this.#lock;
   }
 
@@ -48,17 +46,6 @@ export class OpenDirectory {
     } catch (error) {
       throw unusable(error, error instanceof DirectoryInUse ? IN_USE_ADVICE : '');
     }
-  }
-
-  /**
-   * Keeps the directory even if another program deletes it with its lock file, because the running member can write its files again. Any
-   * other process that has used the directory meanwhile has left both an identity and a log.
-   */
-  outlastRemoval(): void {
-    const { disk } = this;
-    this.#lock.reclaimIf(
-      () => !disk.list('').includes(IDENTITY_FILE) || !disk.list(WAL_DIRECTORY).some((name) => name.endsWith('.log')),
-    );
   }
 
   /** Reports operations that take longer than `timeoutMs`, until the directory is unlocked. */

@@ -6,7 +6,7 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { gzipSync } from 'node:zlib';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { type MemberStore, open } from '../../../src/index.js';
+import { type MemberStore, open, restore } from '../../../src/index.js';
 
 const isData = (file: string): boolean => !path.basename(file).startsWith('lock-');
 
@@ -22,7 +22,7 @@ async function filled(t: TestContext) {
   const member = await open({ dir, segmentBytes: 256 * 1024, snapshotLogBytesMin: 90_000, trace: { event() {} } });
   t.after(async () => {
     await member.close();
-    fs.rmSync(root, { recursive: true });
+    fs.rmSync(root, { recursive: true, force: true });
   });
   await member.kv.put('large', Buffer.alloc(100_000, 'x'));
   await waitUntil(() => member.metrics().snapshotsTaken > 0 && filesIn(dir, '.log').length === 2);
@@ -65,7 +65,6 @@ const HARMS: Record<string, (dir: string) => void> = {
     fs.rmSync(file);
   }),
   'the directory of the log is deleted': (dir) => fs.rmSync(path.join(dir, 'wal'), { recursive: true }),
-  'the whole directory is deleted': (dir) => fs.rmSync(dir, { recursive: true }),
 };
 
 describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
@@ -97,23 +96,11 @@ describe('[D7] a lone member keeps every write', { concurrency: 4 }, () => {
     await member.close();
     assert.equal(await keysIn(dir), 'before,large');
   });
-
-  it('if its directory is deleted twice, and still keeps other members out', async (t) => {
-    const { dir, member } = await filled(t);
-    for (const key of ['one', 'two']) {
-      fs.rmSync(dir, { recursive: true });
-      await member.kv.put(key, 'x');
-      await waitUntil(() => fs.existsSync(path.join(dir, 'snapshots')));
-      await replaced(member);
-      await assert.rejects(open({ dir }), /already open in this process/);
-    }
-    await member.close();
-    assert.equal(await keysIn(dir), 'before,large,one,two');
-  });
 });
 
 describe('[D2] a member without its claim stops, and writes nothing', { concurrency: 3 }, () => {
   const SUCCESSORS: Record<string, (dir: string) => void> = {
+    emptied: () => {},
     claimed: (dir) => fs.writeFileSync(path.join(dir, 'lock-1-1'), ''),
     'used and left': (dir) => fs.cpSync(`${dir}.older`, dir, { recursive: true }),
   };
@@ -136,5 +123,44 @@ describe('[D2] a member without its claim stops, and writes nothing', { concurre
     assert.match(String(await member.stopped), /lost the directory/);
     assert.equal(fs.existsSync(dir), false);
     assert.equal(await keysIn(`${dir}.moved`), 'before,large');
+  });
+});
+
+async function rescued(t: TestContext, member: MemberStore): Promise<{ folder: string; keys: string }> {
+  const message = String(await member.stopped);
+  const file = /snapshot restore ['"]?(.+\.db)/.exec(message)?.[1] ?? assert.fail(message);
+  const dir = `${file}.restored`;
+  t.after(() => [file, dir].forEach((one) => fs.rmSync(one, { recursive: true, force: true })));
+  await restore({ source: fs.readFileSync(file), dir, requireDigest: true });
+  return { folder: path.dirname(file), keys: await keysIn(dir) };
+}
+
+describe('a lone member without its files saves a backup', { concurrency: 3 }, () => {
+  it('before a call fails, because the program may exit then', async (t) => {
+    const { dir, member } = await filled(t);
+    fs.rmSync(dir, { recursive: true });
+    await assert.rejects(async () => {
+      for (;;) await member.kv.put('large', Buffer.alloc(100_000));
+    }, /run: quorate snapshot restore/);
+    await assert.rejects(member.kv.get('before'), { code: 'stopped', message: /run: quorate snapshot restore/ });
+    assert.deepEqual(await rescued(t, member), { folder: fs.realpathSync(path.dirname(dir)), keys: 'before,large' });
+    assert.equal(fs.existsSync(dir), false);
+  });
+
+  it('among the temporary files, if a test removes the parent just before close()', async (t) => {
+    const { dir, member } = await filled(t);
+    fs.rmSync(path.dirname(dir), { recursive: true });
+    await member.close({ timeoutMs: 0 });
+    assert.deepEqual(await rescued(t, member), { folder: tmpdir(), keys: 'before,large' });
+    assert.equal(fs.existsSync(path.dirname(dir)), false);
+  });
+
+  it('if a stop makes no progress in writing them again', async (t) => {
+    const { dir, member } = await filled(t);
+    fs.rmSync(path.join(dir, 'identity.json'));
+    fs.mkdirSync(path.join(dir, 'identity.json.tmp'));
+    await member.close();
+    assert.match(String(await member.stopped), /no progress/);
+    assert.equal((await rescued(t, member)).keys, 'before,large');
   });
 });

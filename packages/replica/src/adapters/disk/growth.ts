@@ -1,0 +1,35 @@
+/** Limits a wait for the disk by the time without progress, because a large store on a slow disk outlasts any limit on the whole time. */
+import { readdir, stat } from 'node:fs/promises';
+import { join } from 'node:path';
+import { forget, repeatedly } from '../system/timers.js';
+
+const LOOKS_PER_STALL = 10;
+
+/** Waits for `work`, until the directory has reached no new peak size for `stallMs`. Attempts that keep failing reach none. */
+export async function whileGrowing(dir: string, stallMs: number, work: Promise<void>): Promise<void> {
+  let peakBytes = 0;
+  let idleLooks = 0;
+  let timer: NodeJS.Timeout | undefined;
+  const stalled = new Promise<void>((resolve) => {
+    timer = repeatedly(() => {
+      if (++idleLooks > LOOKS_PER_STALL) resolve();
+      void sizeOf(dir).then((bytes) => {
+        if (bytes > peakBytes) [peakBytes, idleLooks] = [bytes, 0];
+      });
+    }, stallMs / LOOKS_PER_STALL);
+  });
+  await Promise.race([work, stalled]);
+  forget(timer);
+}
+
+/** An entry that cannot be read, such as `lost+found`, counts as empty. */
+async function sizeOf(path: string): Promise<number> {
+  try {
+    const stats = await stat(path);
+    if (!stats.isDirectory()) return stats.size;
+    const sizes = await Promise.all((await readdir(path)).map((name) => sizeOf(join(path, name))));
+    return sizes.reduce((sum, bytes) => sum + bytes, 0);
+  } catch {
+    return 0;
+  }
+}

@@ -1,0 +1,83 @@
+/**
+ * Saves the memory of a sole voter that stops without its files, as a backup outside the data directory.
+ *
+ * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of the data with it.
+ */
+import { createHash } from 'node:crypto';
+import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { basename, dirname, join } from 'node:path';
+import { messageOf } from '@quorate/api/common/errors';
+import { paddingAfter } from '@quorate/etcd-files/seal';
+import { operatingSystem } from '../adapters/system/operating-system.js';
+import type { StateMachine } from '../core/state/state-machine.js';
+import type { DirectoryIds } from '../wal/format/snapshot-header.js';
+import { backupOf } from './door.js';
+
+export interface RescuedMember extends DirectoryIds {
+  readonly dir: string;
+  readonly name: string;
+  readonly peerAddress: string;
+  /** Index of the log's last entry at the member's start. */
+  readonly startIndex: number;
+}
+
+/** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
+export function rescue(state: StateMachine, member: RescuedMember): string {
+  const { dir, memberId, name, peerAddress, startIndex } = member;
+  if (state.config.voters.some((id) => id !== memberId))
+    return 'The other members have the data: see "Replace a lost disk" in docs/operating/membership.md';
+  const peerUrls = state.directory.get(memberId)?.peerUrls?.join() || `http://${peerAddress}`;
+  const flags = [
+    '--data-dir',
+    dir,
+    '--name',
+    name,
+    ...(peerAddress ? ['--initial-advertise-peer-urls', peerUrls] : []),
+  ];
+  const saved =
+    state.appliedIndex < startIndex
+      ? 'The member was still starting, so only a part of its data'
+      : 'Every acknowledged write';
+  const failures: string[] = [];
+  for (const folder of new Set([dirname(dir), tmpdir()])) {
+    const file = join(folder, `${basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`);
+    try {
+      writeBackup(file, state, member);
+      const place =
+        failures.length === 0 ? 'beside the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
+      const command = ['quorate', 'snapshot', 'restore', file, ...flags].map(shellWord).join(' ');
+      return `${saved} is in a backup ${place}. If you need it, keep the member stopped, set aside anything in the directory, and run: ${command}`;
+    } catch (error) {
+      failures.push(messageOf(error));
+    }
+  }
+  return `No backup could be saved (${failures.join('; ')}). Unless the directory was moved, restore an earlier backup`;
+}
+
+function writeBackup(file: string, state: StateMachine, { clusterId, memberId }: DirectoryIds): void {
+  const fd = openSync(file, 'wx', 0o600);
+  try {
+    const backup = backupOf({ clusterId, memberId }, state);
+    const digest = createHash('sha256');
+    let bytes = 0;
+    for (let piece = backup.next(); piece !== undefined; piece = backup.next()) {
+      writeFileSync(fd, piece);
+      digest.update(piece);
+      bytes += piece.length;
+    }
+    const padding = paddingAfter(bytes);
+    writeFileSync(fd, Buffer.concat([padding, digest.update(padding).digest()]));
+    fsyncSync(fd);
+  } catch (error) {
+    rmSync(file, { force: true });
+    throw error;
+  } finally {
+    closeSync(fd);
+  }
+}
+
+function shellWord(word: string): string {
+  if (/^[\w./:@-]+$/.test(word)) return word;
+  return operatingSystem().hasBatchFiles ? `"${word}"` : `'${word.replaceAll("'", "'\\''")}'`;
+}
