@@ -45,28 +45,20 @@ export class Attachment {
     this.#kept = this.#keep(first);
   }
 
-  /** Resolves once the directory has a host. Waits `requestTimeoutMs` for another process, and as long as it takes for its own member. */
+  /** Resolves once the directory has a host. */
   static async open({ signal, ...options }: OpenOptions): Promise<Attachment> {
     const { requestTimeoutMs } = memberSettings(options);
     if (signal?.aborted === true) throw openError(signal.reason, signal);
     const file = await SocketFile.of(options.dir);
-    const waiting = linked(signal, AbortSignal.timeout(requestTimeoutMs));
     let role: Host | Guest | undefined;
     try {
-      for (let failures = 0; role === undefined; failures += 1) {
-        const found = await attempt({ ...options, ...(signal && { signal }) }, file, waiting.signal);
-        if (!(found instanceof DirectoryInUse)) role = found;
-        else if (waiting.signal.aborted) throw signal?.reason ?? late(found, requestTimeoutMs);
-        else await pause(failures, waiting.signal);
-      }
+      role = await firstRole({ ...options, ...(signal && { signal }) }, file, requestTimeoutMs);
       if (role instanceof Guest) compareWithHost(options, role.greeting);
       return new Attachment(options, file, role);
     } catch (error) {
       await role?.close();
       file.close();
       throw openError(error, signal);
-    } finally {
-      waiting.end();
     }
   }
 
@@ -122,6 +114,31 @@ export class Attachment {
 
   #warn({ message }: Error): void {
     process.emitWarning(`${this.#options.dir} has no host, so calls wait: ${message}`, { code: 'QUORATE_BACKGROUND' });
+  }
+}
+
+/**
+ * Waits as long as it takes for this process's own member, and for another host that renews its lock file: a large store on a slow disk may
+ * need minutes to start. A `requestTimeoutMs` that the caller has given stays a deadline.
+ */
+async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
+  const { signal } = options;
+  let endMs = performance.now() + timeoutMs;
+  let renewedMs: number | undefined;
+  for (let failures = 0; ; failures += 1) {
+    const waiting = linked(signal, AbortSignal.timeout(Math.max(PAUSE_MS, Math.ceil(endMs - performance.now()))));
+    try {
+      const found = await attempt(options, file, waiting.signal);
+      if (!(found instanceof DirectoryInUse)) return found;
+      signal?.throwIfAborted();
+      if (options.requestTimeoutMs === undefined && failures > 0 && found.renewedMs !== renewedMs)
+        endMs = performance.now() + timeoutMs;
+      ({ renewedMs } = found);
+      if (performance.now() >= endMs) throw late(found, timeoutMs);
+      await pause(failures, waiting.signal);
+    } finally {
+      waiting.end();
+    }
   }
 }
 

@@ -1,7 +1,7 @@
 /** Tests that the stores on a shared data directory go on when their host closes, dies or pauses. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { chmodSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
+import { chmodSync, mkdirSync, readFileSync, renameSync, rmSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
@@ -256,4 +256,15 @@ test('another user cannot attach', { skip: process.getuid?.() !== 0 && 'only roo
   const { lines } = await scene.run(`process.setgid(65534); process.setuid(65534);
     await open({ dir: ${JSON.stringify(scene.dir)}, shared: true }).catch((error) => console.log(error.kind, error.message));`);
   assert.match(lines().join(''), /^denied .*belongs to another user/);
+});
+
+test('open() outwaits a host that starts for longer than the default timeout, unless it has a timeout of its own', async (t) => {
+  const scene = new Scene(t);
+  mkdirSync(scene.dir);
+  const starting = await lockDirectory(scene.dir, { mayAttach: true });
+  t.after(() => starting.release());
+  const opening = scene.open();
+  await assert.rejects(scene.open({ requestTimeoutMs: 22_000 }), { code: 'timeout' });
+  starting.release();
+  assert.equal((await opening).isHost, true);
 });

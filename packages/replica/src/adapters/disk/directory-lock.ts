@@ -13,13 +13,15 @@
  * A holder whose claim is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
  */
 import { randomInt } from 'node:crypto';
-import { realpathSync } from 'node:fs';
+import { realpathSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { wakeful } from '@quorate/api/common/wakeful-clock';
 import { HeldDirectory, type Ownership } from '../../core/ownership/ownership.js';
 import { Takeover } from '../../core/ownership/takeover.js';
 import { DiskError } from '../../seams/index.js';
 import { nodeLoop } from '../system/event-loop.js';
+import { systemClock } from '../system/system.js';
 import { later } from '../system/timers.js';
-import { WakefulClock } from '../system/wakeful-clock.js';
 import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
 import { OwnClaim } from './own-claim.js';
@@ -49,6 +51,8 @@ export interface DirectoryLockOptions {
 export class DirectoryInUse extends DiskError {
   /** True if the directory's owner runs on this machine, and may be about to accept processes that attach. */
   readonly mayAttach: boolean;
+  /** The mtime of the owner's lock file, which changes while the owner runs. */
+  renewedMs: number | undefined;
 
   constructor(folder: string, detail: string, mayAttach: boolean) {
     super('denied', 'lock', folder, detail);
@@ -102,7 +106,7 @@ class ClaimedDirectory implements DirectoryLock {
     this.#folder = folder;
     this.#own = own;
     this.#held = new HeldDirectory({
-      clock: new WakefulClock(),
+      clock: { nowMs: wakeful(systemClock) },
       loop: nodeLoop,
       stillMs,
       renew: (done) => this.#renew(done),
@@ -195,7 +199,11 @@ async function refuseLiving(folder: string, names: readonly string[], own: Direc
   const unknown: string[] = [];
   for (const name of names) {
     const { state, claim } = await stateOf(folder, name, own);
-    if (state === 'alive') throw refusal(folder, claim, own, claim.mayAttach === true);
+    if (state === 'alive') {
+      const inUse = refusal(folder, claim, own, claim.mayAttach === true);
+      inUse.renewedMs = statSync(path.join(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+      throw inUse;
+    }
     if (state === 'unknown') unknown.push(name);
   }
   return unknown;
