@@ -13,6 +13,8 @@ export class Link {
   bytesPerSecond: number = Infinity;
   /** Milliseconds by which all data is delayed. */
   delayMs = 0;
+  /** Bytes that clients have sent. */
+  bytesForth = 0;
   /** Bytes that the server has sent. */
   bytesBack = 0;
   /** Data recorded in both directions; undefined if recording is off. */
@@ -26,6 +28,7 @@ export class Link {
     const port = Number(target.split(':').at(-1));
     server.on('connection', (near) => {
       const far = connect(port, '127.0.0.1');
+      near.on('data', (chunk) => (this.bytesForth += chunk.length));
       far.on('data', (chunk) => (this.bytesBack += chunk.length));
       for (const [from, to] of [
         [near, far],
