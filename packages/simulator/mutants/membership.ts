@@ -3,6 +3,15 @@ import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.
 
 export const membership: readonly Mutant[] = [
   {
+    bug: 'own',
+    name: 'leaves-before-voters-know',
+    planted: 'departure: a former leader stops although a connected voter has not seen the new term',
+    kind: 'liveness',
+    edits: [inReplica('core/members/departure', 'unaware.length === 0', 'unaware.length >= 0')],
+    test: replicaTest('core/members/departure'),
+    outOfReach: 'the simulator allows a write to end with an unknown outcome while a member stops',
+  },
+  {
     bug: 'B11',
     name: 'changes-do-not-wait',
     planted:

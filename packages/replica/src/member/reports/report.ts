@@ -146,6 +146,7 @@ const STATUS: JsonShape<ReportedStatus> = {
   logBytes: isNumber,
   snapshotIndex: isInteger,
   clusterVersion: [isInteger],
+  slowSyncMs: [isNumber],
   fileDamage: [
     (value) => hasShape<FileDamage>(value, { file: isText, reason: isText, timeMs: isNumber, isReplaced: isFlag }),
   ],
