@@ -136,52 +136,26 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal((await store.kv.range({ prefix: 'app/orders/' })).count, 2);
   });
 
-  test('a nested write of what the function has read is refused, and not sent', async () => {
+  test('a transaction stops after its own outside writes have defeated three commits, and those writes stay', async () => {
     const { store } = opened();
-    const key = 'app/past/a';
-    const balance = store.value(key).json<number>();
-    await balance.put(100);
-    const reads = [(tx: Tx) => tx.get(key), (tx: Tx) => tx.range({ prefix: 'app/past/' })];
-    const writes = [
-      () => store.transact((inner) => inner.update(balance, (old) => old - 10)),
-      () => store.transact(() => balance.put(0)),
-    ];
-    for (const read of reads) {
-      for (const write of writes) {
-        const checkout = store.transact(async (tx) => (await read(tx)) && (await write()));
-        await assert.rejects(checkout, { kind: 'invalid', message: /app\/past\/.*not sent.*pass tx/ });
-      }
-    }
-    const readsLater = store.transact(async (tx) => {
-      await tx.get('app/past/b');
-      await store.kv.increment(key);
-      tx.put('app/past/b', String(await tx.get(balance)));
-    });
-    await assert.rejects(readsLater, { kind: 'invalid', message: /has written app\/past\/a past tx/ });
-    assert.equal(texts(await store.kv.getMany([key, 'app/past/b'])), '101-');
-  });
-
-  test('a write past tx that every run would repeat is applied once, and the error says so', async () => {
-    const { store } = opened();
-    const key = 'app/again/a';
+    const [key, copy] = ['app/again/a', 'app/again-copy'];
     const count = store.value(key).json<number>();
-    const writes = [
-      (old: number) => count.put(old + 1),
-      () => count.update((old) => old + 1),
-      () => store.kv.increment(key),
+    const mistakes: readonly ((tx: Tx) => Promise<unknown>)[] = [
+      async (tx) => count.put(((await tx.get(count)) ?? NaN) + 1),
+      (tx) => tx.get(key).then(() => count.update((old) => old + 1)),
+      (tx) => tx.get(key).then(() => store.transact((inner) => inner.update(count, (old) => old + 1))),
+      (tx) => tx.range({ prefix: 'app/again/' }).then(() => store.kv.increment(key)),
+      async (tx) => [await tx.get(copy), await store.kv.increment(key), await tx.get(key)],
     ];
-    for (const write of writes) {
+    for (const mistake of mistakes) {
       await count.put(0);
-      const call = store.transact(async (tx) => {
-        await write((await tx.get(count)) ?? NaN);
-        tx.put('app/again/b', '');
-      });
-      await assert.rejects(call, { kind: 'invalid', message: /has written app\/again\/a past tx.*stays/ });
-      assert.equal(texts(await store.kv.getMany([key, 'app/again/b'])), '1-');
+      const call = store.transact((tx) => mistake(tx).then(() => tx.put(copy, '')));
+      await assert.rejects(call, { kind: 'invalid', message: /app\/again\/a outside the transaction.*writes stay/ });
+      assert.equal(texts(await store.kv.getMany([key, copy])), '3-');
     }
   });
 
-  test('a function may write past tx what it has read, if it then throws, commits nothing or writes only once', async () => {
+  test('a function may write outside tx what it has read, if it then throws, commits nothing or writes only once', async () => {
     const { store } = opened();
     const [failures, seed, copy] = ['app/meant/failures', 'app/meant/seed', 'app/meant/copy'];
     for (const expected of [/wrong/, /wrong/, /locked/]) {
@@ -201,7 +175,7 @@ export function testTransactions(opened: () => Opened): void {
     assert.equal(texts(await store.kv.getMany([failures, seed, copy])), '2-s');
   });
 
-  test('a write past tx that cannot repeat without end commits alone', async () => {
+  test('a write outside tx that cannot repeat without end commits alone', async () => {
     const { store, other } = opened();
     const keys = ['app/alone/early', 'app/alone/created', 'app/alone/once'] as const;
     let runs = 0;

@@ -10,12 +10,8 @@ import type { Backend, DeleteResult, TxnResult } from './backend.js';
 /** The result of any request. */
 export type AnyResult = Partial<TxnResult & DeleteResult>;
 
-export interface Observer {
-  /** Sees a request before it is sent, and throws to refuse it. May return a function that receives the result. */
-  notice(request: MessageInit<TxnRequest>): ((result: AnyResult) => void) | undefined;
-  /** Learns that the function has begun another transaction. */
-  noteNested(): void;
-}
+/** Sees a request before it is sent. May return a function that receives the result. */
+export type Observer = (request: MessageInit<TxnRequest>) => ((result: AnyResult) => void) | undefined;
 
 interface Scope {
   /** Identifies the store, because all wrappers of a backend have the same signal. */
@@ -30,7 +26,7 @@ const scopes = hooks && new hooks.AsyncLocalStorage<Scope | undefined>();
 let openScopes = 0;
 
 /** Only the implementation that hooks into every promise has this method. */
-export const IS_WATCHING_COSTLY: boolean = scopes !== undefined && '_enable' in scopes;
+const IS_WATCHING_COSTLY: boolean = scopes !== undefined && '_enable' in scopes;
 
 /** Returns the innermost function that still runs. Skipping the others keeps a loop of transactions from building a chain. */
 function currentScope(): Scope | undefined {
@@ -75,13 +71,13 @@ export function observersOf({ closed }: Backend): readonly Observer[] {
   return observers;
 }
 
-/** Sends a request, unless an observer refuses it. */
+/** Sends a request, and shows the request and its result to the observers. */
 export async function observed<Result extends AnyResult>(
   backend: Backend,
   request: MessageInit<TxnRequest>,
   send: () => Promise<Result>,
 ): Promise<Result> {
-  const receivers = observersOf(backend).map((observer) => observer.notice(request));
+  const receivers = observersOf(backend).map((observer) => observer(request));
   const result = await unwatched(send);
   for (const receive of receivers) receive?.(result);
   return result;

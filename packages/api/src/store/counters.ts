@@ -26,7 +26,7 @@ export class Counters {
 
   /** Increments a counter and returns its new value. Calls with options are not batched. */
   async add(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
-    // A transaction's function may be refused its increment, which must not affect a batch of other callers.
+    // A batch is sent in one caller's async context, so a transaction would miss its function's increment, or see those of others.
     if (isWatched() || Object.values(options).some((option) => option !== undefined))
       return await this.#write(key, by, options);
     const id = idOf(key);

@@ -93,7 +93,7 @@ export function wrapped(backend: Backend): Backend {
     // Only an embedded member has get(), and its close() cancels no call.
     ...(get && {
       get: (key, call) => {
-        if (isWatched()) for (const observer of observersOf(backend)) observer.notice({ success: [op.get(key)] });
+        if (isWatched()) for (const observer of observersOf(backend)) observer({ success: [op.get(key)] });
         return CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call);
       },
     }),

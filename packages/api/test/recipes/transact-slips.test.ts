@@ -1,4 +1,4 @@
-/** Tests which calls in a transaction's function cause a warning. transact-contract.ts has the calls that every store refuses. */
+/** Tests which calls in a transaction's function cause a warning. transact-contract.ts has the mistakes that stop a transaction. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
@@ -9,8 +9,8 @@ type Work = (tx: Tx, store: TestStore, sum: Value<number, number, never>) => Pro
 
 const added = (old: number): number => old + 1;
 
-/** Runs a function twice, and returns the warnings that name one of its keys. Other test files may share this process. */
-async function warningsOf(work: Work): Promise<readonly string[]> {
+/** Runs a function several times, and returns the warnings that name one of its keys. Other test files may share this process. */
+async function warningsOf(work: Work, calls: number = 2): Promise<readonly string[]> {
   const warnings: string[] = [];
   const listener = ({ message }: Error): unknown =>
     /slips\/|transact\(\) again/.test(message) && warnings.push(message);
@@ -19,7 +19,7 @@ async function warningsOf(work: Work): Promise<readonly string[]> {
   await nextIteration();
   process.on('warning', listener);
   try {
-    for (const _ of [1, 2])
+    for (let call = 0; call < calls; call++)
       await store.transact((tx) => work(tx, store, store.value('slips/sum').json({ initial: 0 })));
     await store.clock.advance(10);
   } finally {
@@ -29,10 +29,10 @@ async function warningsOf(work: Work): Promise<readonly string[]> {
 }
 
 const SLIPS: readonly (readonly [RegExp, Work])[] = [
-  [/reads slips\/sum past tx/, async (tx, _, sum) => tx.put(sum, await sum.get())],
-  [/reads slips\/a past tx/, (_, store) => store.kv.getMany(['slips/a'])],
-  [/writes slips\/sum past tx/, (_, __, sum) => sum.put(1, { once: 'id' })],
-  [/writes slips\/mails.* past tx/, (_, store) => store.queue('slips/mails').add(1)],
+  [/reads slips\/sum outside the transaction/, async (tx, _, sum) => tx.put(sum, await sum.get())],
+  [/reads slips\/a outside the transaction/, (_, store) => store.kv.getMany(['slips/a'])],
+  [/writes slips\/sum outside the transaction/, (_, __, sum) => sum.put(1, { once: 'id' })],
+  [/writes slips\/mails.* outside the transaction/, (_, store) => store.queue('slips/mails').add(1)],
   [/first write is lost/, (tx, _, sum) => Promise.all([1, 2].map(async () => tx.put(sum, added(await tx.get(sum)))))],
   [/first write is lost/, async (tx, _, sum) => (await tx.getMany([sum, sum])).map((old) => tx.put(sum, old))],
   [/no longer expires/, async (tx) => (await tx.get('slips/hold')) && tx.put('slips/hold', '2')],
@@ -84,15 +84,30 @@ test('work that outlives a function, or runs beside it, is not inside it', async
   assert.equal(await store.value('a').json().get(), 2);
 });
 
-test('a slip that a function first makes after many calls is not repeated, and is refused from then on', async () => {
+test('a mistake causes its warning after any number of correct calls', async () => {
+  let calls = 0;
+  const warnings = await warningsOf((tx, _, sum) => (++calls < 120 ? tx.get(sum) : sum.get()), 120);
+  assert.match(warnings.join(), /reads slips\/sum/);
+});
+
+test('a repeated run may write outside the transaction after any number of calls', async () => {
   await using store = testStore();
-  const paid = store.value('paid').json({ initial: 0 });
-  const checkout = (slips: boolean): Promise<void> =>
-    store.transact(async (tx) => {
-      tx.put('order', String(await tx.get(paid)));
-      if (slips) await store.transact((inner) => inner.do(op.increment('paid')));
+  const writers = [store.another(), store];
+  for (let call = 0; call <= 120; call++)
+    await store.transact(async (tx) => {
+      tx.put('copy', (await tx.get('count'))?.value ?? '');
+      if (call === 120) await writers.shift()?.kv.increment('count');
     });
-  for (let call = 0; call < 110; call++) await checkout(false);
-  for (let call = 0; call < 110; call++) await assert.rejects(checkout(true), /write past tx/);
-  assert.ok((await paid.get()) <= 1);
+  assert.equal(await store.value('copy').json().get(), 2);
+});
+
+test('nested writes may defeat any number of commits, unless three are in a row', async () => {
+  await using store = testStore();
+  const other = store.another();
+  const writers = [store, store, other, store, store];
+  await store.transact(async (tx) => {
+    tx.put('copy', (await tx.get('count'))?.value ?? '');
+    await writers.shift()?.transact((inner) => inner.do(op.increment('count')));
+  });
+  assert.equal(await store.value('copy').json().get(), 5);
 });

@@ -1,30 +1,22 @@
 /**
- * Judges the requests that a transaction's function sends past `tx`. They never join the transaction, because a program may rely on their
- * committing alone.
+ * Observes the requests that a transaction's function sends outside the transaction. Each commits on its own, and causes a warning.
  *
- * A direct write of a key that the function reads fails the function's commit, so it may be repeated until the deadline. But it may be
- * right: a login counts a wrong password and throws, or a function creates a missing key. So it is sent in one run, and refused in the next.
- *
- * A checkout reads a balance, and calls a helper that pays with a transaction of its own. That write is refused in the first run already.
+ * No request is refused, because a mistake looks like a correct program: a helper may upgrade an old record, or a shared pool may run
+ * another caller's task in the function's async context. But a function that always writes a key that it has read can never commit, and
+ * would repeat that write until its deadline, so such a transaction is stopped.
  */
 import type { MessageInit, TxnRequest } from '@quorate/proto';
-import { overlaps, type Span, spanOf } from '../../arguments/key-order.js';
+import { type Span, spanOf } from '../../arguments/key-order.js';
 import { invalid } from '../../common/errors.js';
 import { textOfId } from '../../common/key-texts.js';
 import type { Backend, Operation } from '../../store/backend.js';
-import { type AnyResult, IS_WATCHING_COSTLY, type Observer, observersOf, watched } from '../../store/boundary.js';
+import { type AnyResult, type Observer, observersOf, watched } from '../../store/boundary.js';
 import { spansChangedBy } from '../../store/markers.js';
 import type { ReadSet } from './read-set.js';
 import { warnOf } from './slips.js';
 
-/** Where watching is costly, a function's first runs are no longer watched after this many in a row without a direct write. */
-const CLEAN_RUNS = 100;
-/** The most functions that are counted. A program may generate functions without end. */
-const FUNCTIONS_MAX = 10_000;
-const ADVICE = 'write it with tx, and pass tx to helpers';
-
-/** For the source text of each function, the number of its runs since its last direct write. Each call has a new closure of that text. */
-const cleanRuns = new Map<string, number>();
+/** The number of runs in a row whose direct writes may defeat their commit. With a shared pool, two in a row happen by chance. */
+const DEFEATS_MAX = 3;
 
 interface DirectWrite {
   changed: readonly Span[];
@@ -35,64 +27,35 @@ interface DirectWrite {
 /** The direct requests of all runs of one call. */
 export class DirectCalls {
   readonly #backend: Backend;
-  readonly #source: string;
-  #runs = 0;
   /** The direct writes of the newest run. */
   #writes: DirectWrite[] = [];
-  /** The direct writes that have failed the commit of an earlier run. */
-  #clashes: readonly Span[] = [];
-  #hasUnwatchedRun = false;
-  #hasNested = false;
+  /** The number of runs in a row whose direct writes have defeated their commit. */
+  #defeats = 0;
 
-  constructor(backend: Backend, work: (...given: never[]) => unknown) {
+  constructor(backend: Backend) {
     this.#backend = backend;
-    this.#source = IS_WATCHING_COSTLY ? Function.prototype.toString.call(work) : '';
-    for (const outer of observersOf(backend)) outer.noteNested();
+    if (observersOf(backend).length > 0) warnOf(backend, 'nested');
   }
 
-  during<Result>(reads: ReadSet, run: () => Promise<Result>): Promise<Result> {
-    this.#runs += 1;
+  during<Result>(run: () => Promise<Result>): Promise<Result> {
     this.#writes = [];
-    if (IS_WATCHING_COSTLY && this.#runs === 1) {
-      const clean = cleanRuns.get(this.#source) ?? 0;
-      this.#hasUnwatchedRun = clean >= CLEAN_RUNS;
-      if (this.#hasUnwatchedRun) return run();
-      if (cleanRuns.size >= FUNCTIONS_MAX) cleanRuns.clear();
-      cleanRuns.set(this.#source, clean + 1);
-    }
-    const noteNested = (): void => {
-      this.#hasNested = true;
-      warnOf(this.#backend, 'nested');
-    };
-    return watched(this.#backend, { notice: (request) => this.#notice(request, reads), noteNested }, run);
+    return watched(this.#backend, (request) => this.#notice(request), run);
   }
 
-  /** Throws if this is the second run whose own direct write has caused its conflict. */
+  /** Counts a run that could not commit, and throws at DEFEATS_MAX. */
   checkRepeatable(reads: ReadSet): void {
-    const clashes = this.#writes
+    const clash = this.#writes
       .flatMap(({ changed, revision }) => (revision > reads.revision ? changed : []))
-      .filter((span) => reads.guards(span));
-    if (clashes[0] === undefined) return;
-    if (this.#clashes.length > 0) throw repeated(clashes[0]);
-    this.#clashes = clashes;
-  }
-
-  /** Throws if a direct write must not be sent. */
-  #checkWrite(changed: readonly Span[], reads: ReadSet): void {
-    const guarded = changed.find((span) => reads.guards(span));
-    const earlier = this.#clashes.find(
-      (clash) => guarded !== undefined || changed.some((span) => overlaps(span, clash)),
-    );
-    if (earlier !== undefined) throw repeated(earlier);
-    if (guarded === undefined || !(this.#hasNested || this.#hasUnwatchedRun)) return;
-    const cause = `a transaction's function has read ${textOfId(guarded.start)}, so a write past tx would fail its commit`;
-    const doubt = this.#runs > 1 ? ', but an earlier run of the function may have made it' : '';
+      .find((span) => reads.guards(span));
+    this.#defeats = clash === undefined ? 0 : this.#defeats + 1;
+    if (clash === undefined || this.#defeats < DEFEATS_MAX) return;
+    const cause = `the transaction's function writes ${textOfId(clash.start)} outside the transaction, and also reads it with tx`;
     throw invalid(
-      `${cause}. This write was not sent${doubt}: ${ADVICE}. If it should commit alone, read with guard: false`,
+      `${cause}, so ${DEFEATS_MAX} runs in a row could not commit. Those writes stay, and nothing was written through tx: write with tx, and pass tx to helpers`,
     );
   }
 
-  #notice(request: MessageInit<TxnRequest>, reads: ReadSet): ReturnType<Observer['notice']> {
+  #notice(request: MessageInit<TxnRequest>): ReturnType<Observer> {
     const { compare = [], success = [], failure = [] } = request;
     const changed = spansChangedBy([...success, ...failure]);
     // The markers of `once` come before the caller's own keys.
@@ -101,8 +64,6 @@ export class DirectCalls {
       warnOf(this.#backend, 'read', spanOf(success[0]?.requestRange ?? compare[0] ?? {}).start);
       return undefined;
     }
-    cleanRuns.delete(this.#source);
-    if (!needsAbsence(request)) this.#checkWrite(changed, reads);
     const write: DirectWrite = { changed, revision: Infinity };
     warnOf(this.#backend, 'write', last.start);
     this.#writes.push(write);
@@ -113,11 +74,6 @@ export class DirectCalls {
   }
 }
 
-function repeated({ start }: Span): Error {
-  const cause = `the transaction's function has written ${textOfId(start)} past tx, and has also read it with tx`;
-  return invalid(`${cause}, so it cannot commit. That write stays, and nothing was written through tx: ${ADVICE}`);
-}
-
 /** Returns the operations that have run, without the deletions that have found nothing. */
 function appliedBy({ success = [], failure = [] }: MessageInit<TxnRequest>, sent: AnyResult): readonly Operation[] {
   if (sent.deleted === 0) return [];
@@ -126,15 +82,4 @@ function appliedBy({ success = [], failure = [] }: MessageInit<TxnRequest>, sent
     if (result?.kind === 'txn') return appliedBy(operation.requestTxn ?? {}, result);
     return result?.kind === 'delete' && result.deleted === 0 ? [] : [operation];
   });
-}
-
-/** Whether a write applies only while a key is missing, as with create() and `once`. The next run then writes nothing, and can commit. */
-function needsAbsence({ compare = [], success = [] }: MessageInit<TxnRequest>): boolean {
-  // A fence, and a value that the client computes, wrap the write in another transaction.
-  const inner = success.length === 1 ? success[0]?.requestTxn : undefined;
-  if (inner !== undefined && needsAbsence(inner)) return true;
-  return compare.some(
-    ({ result, createRevision, modRevision }) =>
-      result === 'EQUAL' && (createRevision === 0 || (modRevision === 0 && compare.length === 1)),
-  );
 }

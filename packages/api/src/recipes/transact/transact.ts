@@ -73,7 +73,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     const { fence, once } = options;
     this.#store = store;
     this.#work = work;
-    this.#direct = new DirectCalls(BasicStore.backendOf(store), work);
+    this.#direct = new DirectCalls(BasicStore.backendOf(store));
     this.#guards = { ...(fence && { fence }), ...(once !== undefined && { once: `transact ${once}` }) };
     this.#scope = once === undefined ? undefined : [op.put(once, '')];
     this.#deadlineMs = options.deadlineMs;
@@ -89,18 +89,18 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     this.#runs = [reads, ...this.#runs.slice(0, 2)];
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
-      ran = await this.#direct.during(reads, () =>
+      ran = await this.#direct.during(() =>
         bounded(this.#store.clock, this.left(), 'rejected', async () => ({
           result: await this.#run(new Tx(reads, writes, new KeyUses(backend))),
           success: await writes.operations(),
         })),
       );
     } catch (error) {
-      if (reads.isCompacted) return CONFLICT;
+      if (reads.isCompacted) return this.#conflict(reads);
       throw error;
     }
     const { result, success } = ran;
-    if (reads.isCompacted) return CONFLICT;
+    if (reads.isCompacted) return this.#conflict(reads);
     if (success.length === 0) return result;
     if (!mayCommit(reads.contended((span) => writes.changes(span)))) return this.#conflict(reads);
     const note = this.#scope && { text: result === undefined ? '' : jsonOf('with once, the result', result) };
