@@ -8,7 +8,8 @@
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
 import { StoreError } from './errors.js';
-import { type Line, refusalDelayMs, TurnOrder, type TurnTaker } from './turns.js';
+import { cancelled } from './signals.js';
+import { type Line, TurnOrder, type TurnTaker } from './turns.js';
 
 export const CONFLICT: unique symbol = Symbol('conflict');
 
@@ -58,8 +59,16 @@ export class Contention {
       return !names.some((name) => this.#turns.isClaimed(name));
     });
     if (first !== CONFLICT) return first;
-    const line = this.#turns.lineFor(names);
+    const { deadlineMs: givenMs = Infinity, signal } = write.left();
+    let line = this.#turns.lineFor(names);
     const busy = line.name !== undefined && this.#turns.isClaimed(line.name) ? line.name : undefined;
+    if (!line.mayJoin(givenMs)) {
+      const delayMs = line.recheckDelayMs(givenMs);
+      await pause(this.#clock, delayMs, signal);
+      if (signal?.aborted === true) throw cancelled(signal);
+      line = this.#turns.lineFor(names);
+      if (!line.mayJoin(givenMs - delayMs)) throw write.refusal(busy);
+    }
     const result = await this.#inTurn(write, line, names);
     if (result === CONFLICT) throw write.refusal(busy);
     return result;
@@ -74,10 +83,6 @@ export class Contention {
     const clock = this.#clock;
     const leftMs = (): number => write.left().deadlineMs ?? Infinity;
     const givenMs = leftMs();
-    if (!line.mayJoin(givenMs)) {
-      await this.#pause(refusalDelayMs(givenMs), write.left().signal);
-      return CONFLICT;
-    }
     const turn = this.#turns.join(line, names);
     let gapMs = 0;
     let turnBegunMs: number | undefined;

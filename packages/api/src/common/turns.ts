@@ -14,11 +14,6 @@ const SPARE_SHARE = 0.05;
 /** The number of callers at the front of a line among which the next one is chosen, and the number of times that one can be overtaken. */
 const OVERTAKES_MAX = 8;
 
-/** Returns the delay of an early refusal. Without one, a caller that tries again at once would never yield to the event loop. */
-export function refusalDelayMs(givenMs: number): number {
-  return Math.min(Math.max(1, givenMs / 100), 100);
-}
-
 function meanWith(meanMs: number, tookMs: number): number {
   return meanMs + WEIGHT * (tookMs - meanMs);
 }
@@ -33,6 +28,8 @@ export class Line<Caller = unknown> {
   /** The callers in the order of their arrival. */
   readonly callers: Set<Caller> = new Set();
   #turnMs = 0;
+  /** The duration of the longest recent turn. The holders of a semaphore may leave together, and the mean then hides the long gaps. */
+  #peakTurnMs = 0;
   #commitMs = 0;
   /** The longest time in milliseconds that has not been enough for a caller. */
   #missedMs = 0;
@@ -43,6 +40,7 @@ export class Line<Caller = unknown> {
 
   noteTurn(tookMs: number): void {
     this.#turnMs = meanWith(this.#turnMs, tookMs);
+    this.#peakTurnMs = Math.max(tookMs, meanWith(this.#peakTurnMs, tookMs));
   }
 
   noteCommit(tookMs: number): void {
@@ -61,6 +59,14 @@ export class Line<Caller = unknown> {
   /** Whether a caller with `givenMs` until its deadline should wait at all. */
   mayJoin(givenMs: number): boolean {
     return !this.#isOverloadedFor(givenMs) || this.callers.size * this.#turnMs <= WAIT_SHARE_MAX * givenMs;
+  }
+
+  /**
+   * Returns the time after which a caller that may not join asks a second and last time. The running turn may be the last slow one, so
+   * the delay lets that turn end, and later turns correct the estimate. The minimum makes a caller that retries at once yield.
+   */
+  recheckDelayMs(givenMs: number): number {
+    return Math.max(1, Math.min(givenMs / 100, 100), Math.min(2 * this.#peakTurnMs, givenMs / 3));
   }
 
   /** Whether a caller should use its turn, instead of leaving the turn to a caller with more time. */

@@ -1,11 +1,12 @@
 /**
- * Keeps the surplus out of an overloaded lock's queue. Otherwise every waiter would reach the front as its time ends, and the lock would
+ * Keeps excess callers out of an overloaded lock's queue. Otherwise every waiter would reach the front as its time ends, and the lock would
  * pass to waiters that are just leaving.
  */
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
-import { cancelled } from '../common/signals.js';
-import { Line, refusalDelayMs } from '../common/turns.js';
+import { cancelled, linked } from '../common/signals.js';
+import { withCaller } from '../common/stacks.js';
+import { Line } from '../common/turns.js';
 import type { BasicStore } from '../store/basic-store.js';
 
 /** The share of a waiter's time above which a hold is a stall. One long holder says nothing about the pace of the next holders. */
@@ -20,26 +21,35 @@ interface Waiters {
 /** For each store and lock, the waiters that have a time limit. */
 const WAITERS = new WeakMap<BasicStore, Map<string, Waiters>>();
 
-/** Runs `wait`, unless this process's earlier waiters show that the lock will not be free within `limitMs`. */
+/**
+ * Runs `wait`, unless this process's earlier waiters show that the lock will not be free within `limitMs`. `wait` gets the milliseconds of
+ * that limit which are already spent.
+ */
 export async function admitted<Result>(
   store: BasicStore,
   name: string,
   { limitMs, signal }: { readonly limitMs: number; readonly signal: AbortSignal | undefined },
-  wait: () => Promise<Result>,
+  wait: (spentMs: number) => Promise<Result>,
 ): Promise<Result> {
   const { clock } = store;
   const all = WAITERS.get(store) ?? new Map<string, Waiters>();
+  const found = all.get(name)?.line;
+  const spentMs = found?.mayJoin(limitMs) === false ? found.recheckDelayMs(limitMs) : 0;
+  if (spentMs > 0) {
+    const ends = linked(signal, store.closing);
+    await pause(clock, spentMs, ends.signal);
+    ends.end();
+    if (signal?.aborted === true) throw cancelled(signal);
+    if (store.closing.aborted) throw withCaller(store.closing.reason);
+  }
   const waiters = all.get(name) ?? { line: new Line(name), servedMs: clock.nowMs() };
   const { line } = waiters;
-  if (!line.mayJoin(limitMs)) {
-    await pause(clock, refusalDelayMs(limitMs), signal);
-    if (signal?.aborted === true) throw cancelled(signal);
+  if (!line.mayJoin(limitMs - spentMs))
     throw new StoreError('conflict', 'rejected', `${name}: more callers wait than can get it within ${limitMs} ms`);
-  }
   WAITERS.set(store, all.set(name, waiters));
   line.callers.add(wait);
   try {
-    const result = await wait();
+    const result = await wait(spentMs);
     const tookMs = clock.nowMs() - waiters.servedMs;
     if (tookMs > TURN_SHARE_MAX * limitMs) line.noteStall();
     else line.noteTurn(tookMs);

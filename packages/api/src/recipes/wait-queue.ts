@@ -94,8 +94,8 @@ export function acquire(
   const isPatient = waitMs !== 0;
   const ttlSeconds = Math.ceil(ttlMs / 1000);
   const outlastsOutage = isPatient || deadlineMs !== undefined;
-  const wait = (): Promise<WaitQueuePlace> =>
-    patiently(store, name, options, async (signal, waits) => {
+  const wait = (spentMs: number): Promise<WaitQueuePlace> =>
+    patiently(store, name, { ...options, spentMs }, async (signal, waits) => {
       for (;;) {
         const entered = await enter(store, { name, value, ttlSeconds, outlastsOutage }, signal);
         if (entered === undefined) throw signal.reason;
@@ -117,12 +117,12 @@ export function acquire(
     });
   const limitMs = Math.min(waitMs ?? Infinity, deadlineMs ?? Infinity);
   return limitMs === 0 || limitMs === Infinity
-    ? wait()
+    ? wait(0)
     : admitted(store, name, { limitMs, signal: options.signal }, wait);
 }
 
 /**
- * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`).
+ * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`, less `spentMs`).
  *
  * `work` can call `waits(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict` that
  * includes the description.
@@ -130,13 +130,13 @@ export function acquire(
 export async function patiently<Result>(
   store: BasicStore,
   name: string,
-  { waitMs = Infinity, deadlineMs = Infinity, signal }: HoldOptions,
+  { waitMs = Infinity, deadlineMs = Infinity, signal, spentMs = 0 }: HoldOptions & { readonly spentMs?: number },
   work: (signal: AbortSignal, waits: (forWhat: string) => void) => Promise<Result>,
 ): Promise<Result> {
   // `waitMs: 0` means "try once". Do not treat it as a timeout of 0 ms, because even one attempt needs a round trip to the store.
   const limitMs = Math.min(waitMs === 0 ? Infinity : waitMs, deadlineMs);
   const ends = signal === undefined && limitMs === Infinity ? undefined : linked(signal, store.closing);
-  const deadline = ends && deadlineOf(store, name, ends, limitMs);
+  const deadline = ends && deadlineOf(store, name, ends, Math.ceil(limitMs - spentMs));
   let others = '';
   try {
     return await work(ends?.signal ?? store.closing, (whom) => {

@@ -124,7 +124,7 @@ test('a lasting overload is refused early, and the refused calls write nothing',
     offer([store], 600, 30_000, () => count(store, 'busy')),
   );
   const refused = endings.slice(300).filter(({ kind }) => kind === 'conflict');
-  assert.ok(refused.filter(({ tookMs }) => tookMs < 300).length > 0.9 * refused.length);
+  assert.ok(refused.filter(({ tookMs }) => tookMs < 800).length > 0.9 * refused.length);
   const ended = (wanted: string): number => endings.filter(({ kind }) => kind === wanted).length;
   const unconfirmed = Number(await store.value('busy').json().get()) - ended('ok');
   assert.ok(ended('outcome-unknown') <= 1, 'only the first caller that runs out of time may be left in doubt');
@@ -209,6 +209,31 @@ test('a waiter that has given up behind a long hold does not cost a later burst 
   const burst = Array.from({ length: 100 }, () => hold(12_100, 5));
   await settled(store, Promise.all([hold(1, 12_000), missed, hold(5_000, 200), hold(5_000, 200), ...burst]));
 });
+
+const TIMED_CALLS: Readonly<Record<string, (store: Store, work: () => Promise<void>) => Promise<unknown>>> = {
+  'a lock': (store, work) => store.lock('busy', HOLD, work),
+  'a semaphore': (store, work) => store.semaphore('busy', { ...HOLD, count: 3 }, work),
+  'a key': (store, work) =>
+    store.transact(async (tx) => {
+      await tx.get('busy');
+      await work();
+      tx.put('busy', '');
+    }),
+};
+
+for (const [name, call] of Object.entries(TIMED_CALLS)) {
+  test(`${name} serves a burst that arrives during the last of its slow turns`, async () => {
+    for (const slowForMs of [20_000, 20_300, 20_600]) {
+      await using store = testStore({ seed: 1 });
+      const work = (): Promise<void> => pause(store.clock, store.clock.nowMs() < slowForMs ? 900 : 5);
+      const overload = offer([store], 200, slowForMs, () => call(store, work));
+      const burst = pause(store.clock, slowForMs).then(() => offer([store], 100, 100, () => call(store, work)));
+      const [before, after] = await settled(store, Promise.all([overload, burst]));
+      assert.ok(before.some(({ kind }) => kind === 'conflict'));
+      assert.equal(after.filter(({ kind }) => kind === 'ok').length, 100);
+    }
+  });
+}
 
 /** Starts 60 calls at once. Returns the time that they need, and rejects if one fails. */
 async function burstMs(seed: number, call: Call): Promise<number> {
