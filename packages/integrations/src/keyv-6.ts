@@ -1,23 +1,16 @@
 /**
- * The methods of a KeyvStore under Keyv 6, which leaves namespaces to a store only if the store has all of them.
+ * The entries of one namespace under Keyv 6.
  *
  * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release 0.8.0 stored those
  * of Keyv 6 at a *former* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry counts until it is written again.
  */
 import { type Operation, op } from '@quorate/api';
-import { checks } from '@quorate/api/arguments/kinds';
 import { expiry, type Prefixed } from './prefixed.js';
 
 /** The namespace of a Keyv 5 that names none. */
 const DEFAULT_NAMESPACE = 'keyv';
 
-interface Entry {
-  readonly key: string;
-  readonly value: string;
-  readonly ttl?: number;
-}
-
-class Namespace {
+export class Namespace {
   readonly #keys: Prefixed;
   readonly #folder: string;
   readonly #present: string;
@@ -37,7 +30,7 @@ class Namespace {
 
   async set(key: string, value: string, ttlMs: number = Infinity): Promise<void> {
     const [present, ...former] = this.#placesOf(key);
-    const put = op.put(present, checks.text('the serialized value', value), expiry(ttlMs));
+    const put = op.put(present, value, expiry(ttlMs));
     await this.#write([put, ...former.map((place) => op.delete(place))]);
   }
 
@@ -79,22 +72,4 @@ class Namespace {
     );
     return results.some((result) => 'deleted' in result && result.deleted > 0);
   }
-}
-
-/** The methods are declared `async`, because Keyv takes a store with other functions for a Map. */
-export function methodsForKeyv6(keys: Prefixed, nameOf: () => string | undefined): object {
-  const space = (): Namespace => new Namespace(keys, nameOf());
-  const has = async (key: string): Promise<boolean> => (await space().get(key)) !== undefined;
-  return {
-    get: async (key: string) => await space().get(key),
-    has,
-    hasMany: async (many: readonly string[]) => await Promise.all(many.map(has)),
-    set: async (key: string, value: string, ttlMs?: number) => await space().set(key, value, ttlMs),
-    setMany: async (many: readonly Entry[]) =>
-      await Promise.all(many.map(({ key, value, ttl }) => space().set(key, value, ttl))),
-    delete: async (key: string) => await space().delete(key),
-    deleteMany: async (many: readonly string[]) => await Promise.all(many.map((key) => space().delete(key))),
-    clear: async () => await space().clear(),
-    iterator: () => space().entries(),
-  };
 }

@@ -2,13 +2,21 @@
 import type { Store } from '@quorate/api';
 import { checks } from '@quorate/api/arguments/kinds';
 import { invalid } from '@quorate/api/common/errors';
-import { methodsForKeyv6 } from './keyv-6.js';
+import { Namespace } from './keyv-6.js';
 import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
 
 export interface KeyvStoreOptions extends AdapterOptions {
   /** The beginning of every key. Default: `keyv/`. */
   readonly prefix?: string | undefined;
 }
+
+interface Entry {
+  readonly key: string;
+  readonly value: string;
+  readonly ttl?: number;
+}
+
+const ADVICE = 'give each Keyv its own KeyvStore';
 
 /** Keeps the entries of one Keyv, version 5 or 6: `new Keyv(new KeyvStore(store))`. */
 export class KeyvStore {
@@ -21,7 +29,10 @@ export class KeyvStore {
   readonly #namespaces: (string | undefined)[] = [];
   /** True between the two steps with which a Keyv takes a store: it calls on(), and sets the namespace. */
   #isBeingTaken = false;
-  #isForKeyv6 = false;
+  /** The number of Keyvs of version 6 that have taken this store. */
+  #keyv6Count = 0;
+  /** The step that is due once a Keyv 6 has inspected this store. */
+  #afterInspection: (() => void) | undefined;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
     this.#keys = new Prefixed(store, checks.optionsOf('KeyvStore', options, ADAPTER).prefix ?? 'keyv/');
@@ -36,46 +47,88 @@ export class KeyvStore {
         this.#isBeingTaken = false;
       },
     });
-    // Only Keyv 6 reads this property, before it looks for methods. Keyv 5 must not find them: it would skip its hooks and error handling.
-    Object.defineProperty(this, 'capabilities', {
-      get: (): undefined => {
-        if (this.#isForKeyv6 || this.#namespaces.length === 0) this.#isBeingTaken = true;
-        this.#isForKeyv6 = true;
-        Object.assign(
-          this,
-          methodsForKeyv6(this.#keys, () => this.#namespaceOf('')),
-        );
-      },
-    });
+    // Only Keyv 6 reads this property. It then looks for methods, and calls on().
+    Object.defineProperty(this, 'capabilities', { get: () => this.#prepareForKeyv6() });
   }
 
   /** Keyv asks for `error` events. There are none, because a call that fails rejects. */
   on(): this {
-    if (!this.#isForKeyv6) this.#isBeingTaken = true;
-    // Keyv 6 takes the second step only if it has a namespace.
-    else if (this.#isBeingTaken) this.namespace = undefined;
+    this.#afterInspection?.();
+    this.#afterInspection = undefined;
+    this.#isBeingTaken = this.#keyv6Count === 0;
     return this;
   }
 
   async get<Value>(key: string): Promise<Value | undefined> {
-    return (await this.#keys.get(this.#folderOf(key) + key))?.toString() as Value | undefined;
+    const [keys, name] = this.#placeOf(key);
+    return (await keys.get(name))?.toString() as Value | undefined;
   }
 
   async set(key: string, value: string, ttlMs?: number): Promise<void> {
-    await this.#keys.set(this.#folderOf(key) + key, checks.text('the serialized value', value), ttlMs ?? undefined);
+    const [keys, name] = this.#placeOf(key);
+    await keys.set(name, checks.text('the serialized value', value), ttlMs ?? undefined);
   }
 
   async delete(key: string): Promise<boolean> {
-    return await this.#keys.delete(this.#folderOf(key) + key);
+    const [keys, name] = this.#placeOf(key);
+    return await keys.delete(name);
   }
 
   async clear(): Promise<void> {
-    await this.#keys.clear(this.#folderOf(''));
+    await (this.#keyv6Count === 0 ? this.#keys.clear(this.#folderOf('')) : this.#firstNamespace().clear());
   }
 
   async *iterator<Value>(namespace?: string): AsyncGenerator<(string | Awaited<Value> | undefined)[], void> {
-    const folder = this.#folderOf(`${namespace}:`);
-    for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
+    if (this.#keyv6Count === 0) {
+      const folder = this.#folderOf(`${namespace}:`);
+      for await (const [key, value] of this.#keys.scan(folder)) yield [key.slice(folder.length), value.toString()];
+    } else if (namespace && namespace !== this.namespace) {
+      for await (const [key, value] of new Namespace(this.#keys, namespace).entries())
+        yield [`${namespace}::${key}`, value];
+    } else yield* this.#firstNamespace().entries();
+  }
+
+  /**
+   * Keyv 6 sets `namespace` and sends bare keys if a store has all the methods below, and otherwise sends `NAMESPACE::KEY`. Bare keys can
+   * belong to one Keyv only, so every later Keyv finds a method missing. Keyv 5 must find none: it would skip its hooks and error handling.
+   */
+  #prepareForKeyv6(): undefined {
+    if (this.#afterInspection !== undefined) return;
+    const has = async (key: string): Promise<boolean> => (await this.get(key)) !== undefined;
+    const methods = {
+      // Keyv takes a store for a Map unless has() is declared `async`.
+      has,
+      hasMany: (keys: readonly string[]) => Promise.all(keys.map(has)),
+      setMany: (entries: readonly Entry[]) =>
+        Promise.all(entries.map(({ key, value, ttl }) => this.set(key, value, ttl))),
+      deleteMany: (keys: readonly string[]) => Promise.all(keys.map((key) => this.delete(key))),
+    };
+    for (const [name, method] of Object.entries(methods)) if (!(name in this)) Reflect.set(this, name, method);
+    const hasMany: unknown = Reflect.get(this, 'hasMany');
+    if (this.#keyv6Count > 0) Reflect.set(this, 'hasMany', undefined);
+    this.#afterInspection = () => {
+      Reflect.set(this, 'hasMany', hasMany);
+      this.#keyv6Count += 1;
+      if (this.#keyv6Count !== 2) return;
+      const risk =
+        "several Keyvs share a KeyvStore, so the first one's key NAME::KEY is an entry of the namespace NAME";
+      process.emitWarning(`${risk}; ${ADVICE}`, { code: 'QUORATE_KEYV' });
+    };
+  }
+
+  /** Returns the keys among which an entry is stored, and its name there. */
+  #placeOf(key: string): readonly [Prefixed | Namespace, string] {
+    if (this.#keyv6Count === 0) return [this.#keys, this.#folderOf(key) + key];
+    const end = this.#keyv6Count > 1 ? key.indexOf('::') : -1;
+    if (end <= 0) return [new Namespace(this.#keys, this.namespace), key];
+    return [new Namespace(this.#keys, key.slice(0, end)), key.slice(end + 2)];
+  }
+
+  /** The first Keyv 6 calls clear() as a later one without a namespace does, and iterator() as a later one with the same namespace. */
+  #firstNamespace(): Namespace {
+    if (this.#keyv6Count > 1 && this.namespace)
+      throw invalid(`this KeyvStore cannot tell which Keyv wants to clear or list ${this.namespace}; ${ADVICE}`);
+    return new Namespace(this.#keys, this.namespace);
   }
 
   /** The name is escaped, so that no namespace lies inside another. */
@@ -89,7 +142,7 @@ export class KeyvStore {
     const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];
     if (owners.length !== 1) {
       throw invalid(
-        `this KeyvStore cannot tell which of the namespaces ${[...distinct].join(', ')} is meant; give each Keyv its own KeyvStore`,
+        `this KeyvStore cannot tell which of the namespaces ${[...distinct].join(', ')} is meant; ${ADVICE}`,
       );
     }
     return owners[0];

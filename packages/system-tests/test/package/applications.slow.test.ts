@@ -72,7 +72,7 @@ test("Keyv 5's official suite passes with the adapter", async (t) => {
 test('the adapter works with Keyv 6, also beside Keyv 5', async (t) => {
   const application = await installApplication(t, 'keyv-6');
   if (application === undefined) return;
-  assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 10$/m);
+  assert.match(await application.node(['--test-reporter=tap', 'suite.js']), /^# pass 13$/m);
 });
 
 const TOUR = `${QUORATE_VERSION}\n${'cached worked scheduled\n'.repeat(3)}`;

@@ -63,11 +63,41 @@ for (const options of [{}, { namespace: 'a' }]) {
     assert.deepEqual([await entriesOf(keyv), (await store.kv.range({ prefix: 'keyv/' })).count], [{}, 3]);
   });
 
-  test(`a Keyv may change its namespace, but not share its KeyvStore with another ${place}`, async () => {
-    const shared = new KeyvStore(testStore());
-    const first = new Keyv(shared);
-    first.namespace = 'first';
-    assert.equal(await first.set('k', 1), true);
-    await assert.rejects(new Keyv(shared, options).clear(), /give each Keyv its own KeyvStore/);
+  test(`a Keyv may share its KeyvStore with other namespaces, ${place}`, async () => {
+    const store = testStore();
+    const shared = new KeyvStore(store);
+    const settings = [options, { namespace: 'b' }, { namespace: 'c' }];
+    const sharing = settings.map((each) => new Keyv(shared, { ...each, checkExpired: false }));
+    const separate = settings.map((each) => new Keyv(new KeyvStore(store), each));
+    for (const [at, keyv] of sharing.entries()) await keyv.set('k', at);
+    for (const [at, keyv] of sharing.entries())
+      assert.deepEqual([await keyv.get('k'), await keyv.hasMany(['k', 'none'])], [at, [true, false]]);
+    await sharing[1].clear();
+    assert.deepEqual(await entriesOf(sharing[2]), { k: 2 });
+    assert.deepEqual(await Promise.all(separate.map(entriesOf)), [{ k: 0 }, {}, { k: 2 }]);
+  });
+
+  test(`the methods of a subclass are called, ${place}`, async () => {
+    const written = [];
+    class LoggingStore extends KeyvStore {
+      set(key, ...rest) {
+        written.push(key);
+        return super.set(key, ...rest);
+      }
+    }
+    const keyv = new Keyv(new LoggingStore(testStore()), options);
+    await keyv.set('x', 1);
+    await keyv.setMany([{ key: 'y', value: 2 }]);
+    assert.deepEqual([written, await entriesOf(keyv)], [['x', 'y'], { x: 1, y: 2 }]);
   });
 }
+
+test('a Keyv may change its namespace, and a clear() that may come from two Keyvs is refused', async () => {
+  const shared = new KeyvStore(testStore());
+  const first = new Keyv(shared);
+  first.namespace = 'first';
+  assert.equal(await first.set('k', 1), true);
+  for (const options of [{}, { namespace: 'first' }])
+    await assert.rejects(new Keyv(shared, options).clear(), /give each Keyv its own KeyvStore/);
+  assert.equal(await first.get('k'), 1);
+});
