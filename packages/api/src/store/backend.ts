@@ -209,8 +209,8 @@ export interface Backend extends FastPaths {
   readonly leases: LeaseBackend;
   /** The deadline in milliseconds of a call that has none of its own. Default: none. */
   readonly callTimeoutMs?: number | undefined;
-  /** Returns the store's size and its quota, which is not positive if none is known. @internal */
-  quota?(call: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }>;
+  /** Returns the store's size, the history's part of that size, and the quota, which is not positive if none is known. @internal */
+  quota?(call: CallOptions): Promise<{ bytesUsed: number; historyBytes?: number; bytesMax: number }>;
   /**
    * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every read of a scan or a
    * transaction asks for a quorum.

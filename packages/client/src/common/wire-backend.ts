@@ -89,9 +89,9 @@ export class WireBackend implements Backend {
   }
 
   /** @internal */
-  async quota(options: CallOptions): Promise<{ bytesUsed: number; bytesMax: number }> {
-    const { dbSizeInUse, dbSizeQuota } = await this.#wire.call(MAINTENANCE.Status, {}, options);
-    return { bytesUsed: dbSizeInUse, bytesMax: dbSizeQuota };
+  async quota(options: CallOptions): Promise<{ bytesUsed: number; historyBytes: number; bytesMax: number }> {
+    const status = await this.#wire.call(MAINTENANCE.Status, { historyBytes: true }, options);
+    return { bytesUsed: status.dbSizeInUse, historyBytes: status.historyBytes, bytesMax: status.dbSizeQuota };
   }
 
   /** @internal */

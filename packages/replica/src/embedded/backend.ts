@@ -128,8 +128,8 @@ export class MemberBackend implements Backend {
   }
 
   /** @internal */
-  async quota(): Promise<{ bytesUsed: number; bytesMax: number }> {
-    return this.#door.quota();
+  async quota(): Promise<{ bytesUsed: number; historyBytes: number; bytesMax: number }> {
+    return { ...this.#door.quota(), historyBytes: this.#door.store().historyBytes };
   }
 
   /** @internal */

@@ -1,8 +1,9 @@
 /**
  * Deletes a queue's oldest results while the store is nearly full, so that they do not take the room of new jobs and other keys.
  *
- * A deleted result stays in the history until a compaction, so the store's size does not show when enough have gone. Instead, two old
- * results go for each new one. A store that has filled up anyway takes no job and so gets no result: there, a timer goes on deleting.
+ * The history goes first, and only live data makes results go. Two old results go for each new one, because etcd counts a deleted result
+ * until a compaction, so its size does not show when enough have gone. A store that has filled up anyway takes no job and so gets no
+ * result: there, a timer goes on deleting.
  */
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -10,11 +11,13 @@ import { isPassing, warn } from '../retry.js';
 import { SORT_DEADLINE_MS } from './dispatch/pages.js';
 import { type QueueKeys, RESULTS } from './keys.js';
 
-/** Share of the quota above which results go. */
+/** Share of the quota in live data above which results go. */
 const NEARLY_FULL = 0.8;
 /** Share of the quota above which a store that was full still refuses writes, and the share of the results that then go in each pause. */
 const STILL_FULL = 0.9;
 const STILL_FULL_SHARE = 1 / 8;
+/** Share of the quota above which the history of a store beyond STILL_FULL is worth a compaction. */
+const HISTORY_SHARE_MAX = 0.05;
 /** Pause in milliseconds between two checks of a nearly full store. It leaves time for a compaction. */
 const PAUSE_MS = 1_000;
 /** Bytes of new results after which the store's size is read again. */
@@ -90,7 +93,7 @@ export class Eviction {
     const quota = await BasicStore.backendOf(store)
       .quota?.({ signal })
       .catch(() => undefined);
-    const { bytesUsed = 0, bytesMax = 0 } = quota ?? {};
+    const { bytesUsed = 0, historyBytes = 0, bytesMax = 0 } = quota ?? {};
     const share = bytesMax > 0 ? bytesUsed / bytesMax : 0;
     if (share < NEARLY_FULL) {
       this.#owed = 0;
@@ -103,7 +106,10 @@ export class Eviction {
     );
     if (limit <= 0) return;
     this.#checkLater();
-    if (share < threshold) return;
+    const historyShare = historyBytes / bytesMax;
+    if (share >= STILL_FULL && historyShare > HISTORY_SHARE_MAX) await this.#requestCompaction();
+    if (share - historyShare < NEARLY_FULL) this.#owed = 0;
+    if (share < threshold || share - historyShare < Math.min(threshold, STILL_FULL - HISTORY_SHARE_MAX)) return;
     this.#owed = Math.min(0, this.#owed - limit);
     const oldest = { prefix, sort: { by: 'mod' }, limit, keysOnly: true } as const;
     const { keyValues } = await store.kv.range({ ...oldest, signal, deadlineMs: SORT_DEADLINE_MS });
@@ -120,6 +126,12 @@ export class Eviction {
         .txn()
         .do(...deletions.slice(from, from + BATCH_MAX))
         .commit({ signal });
+  }
+
+  /** Deletes a key that never exists, with the reserve. Unlike compact(), this needs no root, and the leader considers slow watches. */
+  async #requestCompaction(): Promise<void> {
+    const request = { success: [op.delete(this.#keys.of(RESULTS, ''))], useReserve: true };
+    await BasicStore.backendOf(this.#store).txn(request, { signal: this.#store.closing });
   }
 
   #warn(what: string, reason: unknown): void {

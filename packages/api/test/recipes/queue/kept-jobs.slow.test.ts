@@ -153,3 +153,19 @@ test('results that take little room stay when other data fills the store', async
   assert.ok(quota.mock.callCount() > 1);
   assert.equal((await queue.counts()).done, 200);
 });
+
+test('near the quota, the history goes, and the results stay', async (t) => {
+  const opened = await openMember('plain', { quotaBytes: 8 * 2 ** 20 });
+  t.after(() => opened.close());
+  const { store } = opened;
+  const queue = store.queue('q', { keepDoneMs: 3_600_000 });
+  void queue.work(() => 'x'.repeat(140_000));
+  const finishJob = async (): Promise<unknown> => await queue.finished((await queue.add(0)).id);
+  // The results take 70 % of the quota, and the history 22 %, which is within its own limit.
+  for (let job = 0; job < 42; job += 1) await finishJob();
+  const { revision } = await store.kv.put('draft', '');
+  for (const bytes of [920_000, 920_000, 0]) await store.kv.put('draft', Buffer.alloc(bytes));
+  await finishJob();
+  await waitUntil(() => store.kv.get('draft', { revision }).then(() => false, Boolean), 'the history is compacted');
+  assert.equal((await queue.counts()).done, 43);
+});

@@ -17,7 +17,8 @@
  *
  * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such a write asks for
  * the reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted
- * early, because it would otherwise use up the reserve.
+ * early, because it would otherwise use up the reserve. A write that asks for the reserve and adds nothing only requests that compaction,
+ * as a queue does before it deletes results.
  *
  * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (limit-room.ts).
  *
@@ -61,7 +62,7 @@ export class Quota {
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
-  /** Whether a write has needed more than half of the reserve since the last compaction. */
+  /** Whether a write has needed more than half of the reserve, or has requested a compaction, since the last compaction. */
   #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
@@ -95,7 +96,10 @@ export class Quota {
 
   /** Checks whether a command of this cost fits within the quota, beside the `reserved` cost of pending writes. */
   check(store: Store, cost: Amounts & { readonly usesReserve?: boolean }, reserved: Amounts): QuotaVerdict {
-    if (cost.bytes === 0) return 'fits';
+    if (cost.bytes === 0) {
+      this.#isReserveLow ||= cost.usesReserve === true;
+      return 'fits';
+    }
     if (this.#bytesMax >= 0 && cost.usesReserve !== true && noSpaceAlarms(store).length > 0) return 'refused';
     if (cost.workBytes > 0 && reserved.workBytes > PENDING_WORK_BYTES_MAX) return 'wait';
     if (this.#bytesMax < 0) return 'fits';

@@ -106,6 +106,7 @@ export class MaintenanceService {
       dbSizeQuota: Math.max(0, quotaBytes),
       downgradeInfo: { enabled: false, targetVersion: '' },
       tickets: request.tickets && (status.clusterVersion ?? 0) >= SINCE.sessions,
+      historyBytes: request.historyBytes ? status.historyBytes : 0,
     };
   }
 
