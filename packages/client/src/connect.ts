@@ -19,6 +19,11 @@ export class ClientStore extends Store {
     this.#backend = backend;
   }
 
+  /** See Calls.outage. @internal */
+  protected explainOutages(reason: () => string | undefined): void {
+    wireOf(this.client).calls.outage = reason;
+  }
+
   override async close(options?: CloseOptions): Promise<void> {
     await this.leave(STORE_CLOSED, options?.timeoutMs);
     this.#backend.end();

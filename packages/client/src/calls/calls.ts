@@ -65,6 +65,8 @@ export class Calls {
   readonly router: WriteRouter | undefined;
   /** The origin of the last response to a read. Each change makes a new object. */
   readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
+  /** Returns the reason why no member responds, if the client's owner knows it. */
+  outage: (() => string | undefined) | undefined;
   hasMetVoter = false;
   hasAskedForFeatures = false;
   readonly #endpoints: Endpoints;
@@ -349,7 +351,8 @@ export class Calls {
   #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { connection } = error;
-    const failure = { ...error.failure, expectsVoter: this.#expectsVoter(options) };
+    const message = (connection === undefined && this.outage?.()) || error.failure.message;
+    const failure = { ...error.failure, message, expectsVoter: this.#expectsVoter(options) };
     const own = tracedError(failure, facts.isRepeatable, connection?.origin);
     const isRenewed = call.tokenRenewals < TOKEN_RENEWALS_MAX && this.renewsToken(own);
     if (isRenewed) call.tokenRenewals += 1;

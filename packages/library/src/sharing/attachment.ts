@@ -34,6 +34,8 @@ type Attempt = Host | Guest | DirectoryInUse;
 
 export class Attachment {
   readonly file: SocketFile;
+  /** The error message of the last host, until there is a new host. */
+  outage: string | undefined;
   readonly #options: OpenOptions;
   readonly #closing = new AbortController();
   readonly #kept: Promise<void>;
@@ -81,11 +83,13 @@ export class Attachment {
     for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#next()) {
       const present = role;
       this.#role = present;
+      this.outage = undefined;
       const stop = onAbort(signal, () => void present.close());
       const error = await present.ended;
       stop();
       this.#role = undefined;
       if (error === undefined) continue;
+      this.outage = error.message;
       this.#warn(error);
       // Let another process try first, and avoid a busy loop if the member stops after every start.
       await pause(Infinity, signal);

@@ -245,6 +245,7 @@ test('every store learns of the backup of a removed directory, and goes on after
   rmSync(scene.dir, { recursive: true, maxRetries: 3 });
   const files = () => scene.warnings.flatMap((text) => /has no host.*snapshot restore (\S+)/.exec(text)?.[1] ?? []);
   await waitUntil(() => files().length === stores.length);
+  for (const { kv } of stores) await assert.rejects(kv.get('a', { deadlineMs: 1_000 }), /snapshot restore/);
   await restore({ source: readFileSync(files()[0] ?? ''), dir: scene.dir });
   for (const store of stores) assert.equal(await textAt(store, 'a'), 'b');
 });
