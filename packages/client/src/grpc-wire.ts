@@ -1,6 +1,9 @@
 /** The calls, watches and leases of one client over gRPC. The Client and the store that connect() builds on it share them. */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
+import { watchWith } from '@quorate/api/store/boundary';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
 import { socketPathOf } from './arguments/endpoints.js';
@@ -39,6 +42,7 @@ export class GrpcWire implements Wire {
   readonly #renewals: Renewals;
 
   constructor(config: ClientConfig) {
+    watchWith(AsyncLocalStorage);
     this.leases = new LeaseKeeper(systemClock, {
       ...leaseCallsOf(this),
       keepAliveOnce: (id, call) => this.#renewals.once(id, call),

@@ -21,12 +21,15 @@ interface Scope {
   observer: Observer | undefined;
 }
 
-const hooks = globalThis.process?.getBuiltinModule?.('node:async_hooks') as typeof AsyncHooks | undefined;
-const scopes = hooks && new hooks.AsyncLocalStorage<Scope | undefined>();
+let scopes: AsyncHooks.AsyncLocalStorage<Scope | undefined> | undefined;
 let openScopes = 0;
 
-/** Only the implementation that hooks into every promise has this method. */
-const IS_WATCHING_COSTLY: boolean = scopes !== undefined && '_enable' in scopes;
+/** This file also runs in browsers, and Node.js 22.2 lacks getBuiltinModule(). So the backends for Node.js hand the class in. */
+export function watchWith(Storage: typeof AsyncHooks.AsyncLocalStorage | undefined): void {
+  scopes ??= Storage && new Storage();
+}
+
+watchWith(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
 
 /** Returns the innermost function that still runs. Skipping the others keeps a loop of transactions from building a chain. */
 function currentScope(): Scope | undefined {
@@ -49,7 +52,8 @@ export async function watched<Result>(
   } finally {
     scope.observer = undefined;
     openScopes -= 1;
-    if (openScopes === 0 && IS_WATCHING_COSTLY) scopes.disable();
+    // Only the implementation that hooks into every promise has `_enable`.
+    if (openScopes === 0 && '_enable' in scopes) scopes.disable();
   }
 }
 

@@ -1,4 +1,6 @@
 /** Implements the Backend of @quorate/api on top of a member's door. */
+
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import {
   type Backend,
@@ -22,6 +24,7 @@ import {
   type WatchSettings,
 } from '@quorate/api';
 import { numbered } from '@quorate/api/common/fallback';
+import { watchWith } from '@quorate/api/store/boundary';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 import {
@@ -99,6 +102,7 @@ export class MemberBackend implements Backend {
 
   constructor(door: ServedDoor, options: MemberBackendOptions, reads: { total: number } = { total: 0 }) {
     const { clock, name = `${hostname()}/${process.pid}`, random = Math.random, newLeaseId = randomLeaseId } = options;
+    watchWith(AsyncLocalStorage);
     this.clock = clock;
     this.name = name;
     this.random = random;
