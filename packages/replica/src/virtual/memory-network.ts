@@ -24,6 +24,8 @@ export interface MemoryNetworkOptions {
   readonly random: RandomStream;
   /** Limits on the frames in flight, per receiver and channel. */
   readonly queue?: QueueLimits;
+  /** Calls `sent` when the link has had time for a frame's bytes. The latency begins then. Default: links have no bandwidth limit. */
+  readonly carry?: (from: number, to: number, channel: Channel, bytes: number, sent: () => void) => void;
 }
 
 export interface MemoryEndpointOptions {
@@ -188,11 +190,14 @@ export class MemoryNetwork {
     const life = this.#endpoints.get(to);
     const frame = { chunks, bytes: frameBytes(chunks), copy: join(chunks), life };
     this.#droppedFrames += queue.push(frame);
-    this.#options.schedule(this.#latencyMs(), () => {
+    const arrive = (): void => {
       // Deliver the oldest queued frame, so that random latencies do not reorder the channel.
       const head = queue.shift() as typeof frame | undefined;
       if (head !== undefined) this.#deliver(from, to, channel, head);
-    });
+    };
+    const sent = (): void => this.#options.schedule(this.#latencyMs(), arrive);
+    if (this.#options.carry === undefined) sent();
+    else this.#options.carry(from.id, to, channel, frame.bytes, sent);
     if (!this.#happens(faults.duplicate)) return;
     this.#duplicatedFrames += 1;
     const repeated = { ...frame, copy: frame.copy.slice() };

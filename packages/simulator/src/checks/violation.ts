@@ -14,6 +14,8 @@
  *   reachable majority  a removal leaves the leader without a majority that it can reach (swarm/faults/one-way-removal.ts)
  *   equal state         after the faults have ended, the members' states differ
  *   liveness            after the faults have ended, a member does not serve requests
+ *   slow progress       while disks or links are slow, a call fails, the leader changes, or nobody is elected (swarm/slow-run.ts)
+ *   sent once           a member that catches up is sent much more than it lacks (swarm/slow-run.ts)
  *   lease too late      after the faults have ended, a lease does not expire
  *   snapshot transfer   the chunks of a snapshot do not fit together
  *   answer              a response is of the wrong kind

@@ -102,7 +102,7 @@ export class SimulatedMember implements Resident {
     this.#random = world.random.within(name);
     this.#faults = this.#random.stream('crash points');
     this.#crashPoints = new CrashPoints(world, this, this.#faults);
-    this.#disk = world.newDisk(this.#random.within('disk 0'));
+    this.#disk = world.newDisk(this.#random.within('disk 0'), this);
     this.stall = new Stall(world.schedule);
     const isShared = world.scenario.plan === 'second-machine';
     this.#folder = isShared ? new SharedDirectory(world.schedule, world.scenario) : undefined;
@@ -180,7 +180,7 @@ export class SimulatedMember implements Resident {
     this.#isStray = false;
     this.#isForced = false;
     this.#damage = undefined;
-    this.#disk = this.#world.newDisk(this.#random.within(`disk ${this.#wipes}`));
+    this.#disk = this.#world.newDisk(this.#random.within(`disk ${this.#wipes}`), this);
     this.#world.log.note('member', this.name, 'has an empty disk');
   }
 

@@ -91,7 +91,7 @@ export interface Surroundings {
   readonly accompany: ((process: StartedProcess) => Companion) | undefined;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;
-  newDisk(random: SeededRandom): MemoryDisk;
+  newDisk(random: SeededRandom, owner: Resident): MemoryDisk;
   belongs(member: Resident, clusterId: number): void;
   ended(member: Resident, id: number): void;
   /**

@@ -18,6 +18,7 @@ import { Oracle } from '../checks/oracle.js';
 import { Values } from '../checks/values.js';
 import { require } from '../checks/violation.js';
 import { CommonBootstrap, ListedBootstrap, LoneBootstrap } from './bootstrap.js';
+import { NarrowLinks } from './devices/narrow-links.js';
 import { EventLog } from './event-log.js';
 import { SimulatedMember } from './member.js';
 import { SeededRandom, type Stream } from './random.js';
@@ -38,6 +39,8 @@ export interface WorldOptions {
 }
 
 const LOST_ANSWER_CHANCE = 0.3;
+/** Fraction by which a sync of a slow disk may differ from the mean. */
+const SYNC_JITTER = 0.1;
 
 export class World implements Surroundings {
   readonly scenario: Scenario;
@@ -46,6 +49,9 @@ export class World implements Surroundings {
   readonly random: SeededRandom;
   readonly log: EventLog;
   readonly network: MemoryNetwork;
+  readonly links: NarrowLinks = new NarrowLinks(this.schedule);
+  /** Mean milliseconds of a sync, for each member whose disk is slow. */
+  readonly syncMs: Map<Resident, number> = new Map();
   readonly rules: ClusterRules;
   /** Reference model of the store; undefined in runs without store clients or sessions. */
   readonly oracle: Oracle | undefined;
@@ -84,7 +90,11 @@ export class World implements Surroundings {
     this.signs = this.random.stream('signs');
     this.rules = new ClusterRules(this.platform);
     this.oracle = this.#makeOracle();
-    this.network = new MemoryNetwork({ schedule: this.schedule.after, random: this.random.stream('network') });
+    this.network = new MemoryNetwork({
+      schedule: this.schedule.after,
+      random: this.random.stream('network'),
+      carry: this.links.carry,
+    });
     this.setNetworkFaults(true);
     this.releases = new Releases(this.scenario.plan === 'rolling-upgrade', this.scenario.upgradeFrom);
     for (let i = 1; i <= this.scenario.members; i += 1) this.addMember();
@@ -136,13 +146,17 @@ export class World implements Surroundings {
     this.network.setLatency(latencyMinMs, areOn ? latencyMaxMs : latencyMinMs);
   }
 
-  newDisk(random: SeededRandom): MemoryDisk {
+  newDisk(random: SeededRandom, owner: Resident): MemoryDisk {
     const { diskLatencyMinMs, diskLatencyMaxMs } = this.scenario;
     return new MemoryDisk({
       schedule: this.schedule.after,
       random: random.stream('losses'),
       allocate: this.#arena.allocate,
-      latencyMs: () => (this.isStorm ? this.#latency.between(diskLatencyMinMs, diskLatencyMaxMs) : diskLatencyMinMs),
+      latencyMs: (operation) => {
+        const syncMs = operation === 'sync' || operation === 'sync directory' ? this.syncMs.get(owner) : undefined;
+        if (syncMs !== undefined) return syncMs * this.#latency.between(1 - SYNC_JITTER, 1 + SYNC_JITTER);
+        return this.isStorm ? this.#latency.between(diskLatencyMinMs, diskLatencyMaxMs) : diskLatencyMinMs;
+      },
     });
   }
 

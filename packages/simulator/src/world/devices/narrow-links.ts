@@ -1,0 +1,65 @@
+/**
+ * Gives links a bandwidth. The channels of a link take turns packet by packet, as TCP connections share a line, so a heartbeat overtakes a
+ * large frame on another channel.
+ */
+import type { Channel } from '@quorate/replica/internal';
+import type { EventQueue } from '../schedule.js';
+
+const PACKET_BYTES = 1_500;
+
+interface Frame {
+  bytesLeft: number;
+  readonly sent: () => void;
+}
+
+/** One direction between two members. */
+interface Link {
+  readonly bytesPerSecond: number;
+  /** The frames of each busy channel. The first channel is sending a packet. */
+  readonly waiting: Map<Channel, Frame[]>;
+}
+
+export class NarrowLinks {
+  /** Bytes that members have handed to the narrow links, including those that still wait. */
+  bytes = 0;
+  readonly #schedule: EventQueue;
+  readonly #links = new Map<string, Link>();
+
+  constructor(schedule: EventQueue) {
+    this.#schedule = schedule;
+  }
+
+  limit(from: number, to: number, bytesPerSecond: number): void {
+    this.#links.set(`${from}>${to}`, { bytesPerSecond, waiting: new Map() });
+  }
+
+  readonly carry = (from: number, to: number, channel: Channel, bytes: number, sent: () => void): void => {
+    const link = this.#links.size === 0 ? undefined : this.#links.get(`${from}>${to}`);
+    if (link === undefined) return sent();
+    this.bytes += bytes;
+    const wasIdle = link.waiting.size === 0;
+    const frames = link.waiting.get(channel) ?? [];
+    frames.push({ bytesLeft: bytes, sent });
+    link.waiting.set(channel, frames);
+    if (wasIdle) this.#sendPacket(link);
+  };
+
+  #sendPacket(link: Link): void {
+    const [first] = link.waiting;
+    if (first === undefined) return;
+    const [channel, frames] = first;
+    let bytes = 0;
+    for (const frame of frames) {
+      const taken = Math.min(frame.bytesLeft, PACKET_BYTES - bytes);
+      frame.bytesLeft -= taken;
+      bytes += taken;
+      if (bytes === PACKET_BYTES) break;
+    }
+    this.#schedule.after((1_000 * bytes) / link.bytesPerSecond, () => {
+      while (frames[0]?.bytesLeft === 0) frames.shift()?.sent();
+      link.waiting.delete(channel);
+      if (frames.length > 0) link.waiting.set(channel, frames);
+      this.#sendPacket(link);
+    });
+  }
+}
