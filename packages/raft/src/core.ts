@@ -74,9 +74,11 @@ export class Core {
   heartbeatElapsed = 0;
   /**
    * Election timeout in ticks. Every role change and campaign picks a new random value in [electionTicks, 2 x electionTicks) (Raft paper
-   * 5.2).
+   * 5.2). Terms without a leader multiply a candidate's value (election.ts).
    */
   electionTimeout = 0;
+  /** Number of terms that this member has entered since it last knew a leader. */
+  leaderlessTerms = 0;
   /** Ticks that the owner adds to the election timeout of a member that should lead only if no other voter can. */
   campaignDelayTicks = 0;
   /**
@@ -223,12 +225,19 @@ export class Core {
     return this.log.configEntryBetween(this.log.applied, this.log.commit) > 0;
   }
 
-  /**
-   * True if the oldest disk write has been in flight for longer than an election timeout. This member must not lead then: its heartbeats
-   * would keep the others from electing a leader with a working disk.
-   */
+  /** Leader only: true if the member has responded within an election timeout, plus a heartbeat interval for the last response. */
+  hears(id: MemberId): boolean {
+    const { electionTicks, heartbeatTicks } = this.options;
+    return (this.progress.get(id)?.heardTick ?? 0) >= this.ticks - electionTicks - heartbeatTicks;
+  }
+
+  /** Ticks for which the oldest disk write has been in flight; 0 if there is none. */
+  get writingTicks(): number {
+    return this.ticks - (this.log.writes.oldest?.tick ?? this.ticks);
+  }
+
+  /** True if a disk write has been in flight for longer than an election timeout. This member does not seek the leadership then. */
   get diskHangs(): boolean {
-    const oldest = this.log.writes.oldest;
-    return oldest !== undefined && this.ticks - oldest.tick > this.options.electionTicks;
+    return this.writingTicks > this.options.electionTicks;
   }
 }

@@ -36,6 +36,8 @@ import { appendOwn } from './replication.js';
 import { Progress } from './tracking/progress.js';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
+/** Most times that terms without a leader double a candidate's election timeout. */
+const DOUBLINGS_MAX = 5;
 
 /**
  * Why one campaigns: `pre-vote` after a timeout; `election` when the pre-vote was won; `transfer` by the leader's order.
@@ -45,7 +47,10 @@ export type CampaignKind = 'pre-vote' | 'election' | 'transfer';
 /** Draws the timeout anew. A follower does so again when it hears of its leader, since the owner may spread the campaigns after a lost leader. */
 export function drawElectionTimeout(core: Core): void {
   const { electionTicks, random } = core.options;
-  core.electionTimeout = electionTicks + random(electionTicks);
+  if (core.leader !== NO_MEMBER) core.leaderlessTerms = 0;
+  // A candidate waits for two syncs in a row, which may outlast any fixed timeout. A pre-vote needs no sync.
+  const doublings = core.role === 'candidate' ? core.leaderlessTerms - 1 : 0;
+  core.electionTimeout = (electionTicks + random(electionTicks)) * 2 ** Math.min(doublings, DOUBLINGS_MAX);
 }
 
 /** Every change of role begins here. The vote is kept within a term, or it would be given twice [B63]. */
@@ -54,6 +59,7 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   if (term !== core.term) {
     core.term = term;
     core.vote = NO_MEMBER;
+    core.leaderlessTerms += 1;
   }
   core.role = role;
   core.leader = leader;
@@ -158,6 +164,22 @@ export function requestVotes(core: Core, kind: CampaignKind): void {
     if (preVote) core.send(message);
     else core.sendAfterPersist(message);
   }
+}
+
+/**
+ * Repeats the requests of a candidate whose timeout is doubled. Each request restarts the timer of a voter that backs the candidate, so
+ * voters stay patient only while the candidate lives. And a lost message does not cost the whole timeout.
+ */
+export function tickCandidate(core: Core): void {
+  if (core.leaderlessTerms <= 1 || !core.votes.has(core.id)) return;
+  if (core.electionElapsed % core.options.heartbeatTicks === 0) requestVotes(core, 'election');
+}
+
+/** A candidate whose timeout is doubled counts an unreachable voter as a refusal, so that a split vote need not wait for a dead member. */
+export function countUnreachable(core: Core, id: MemberId): void {
+  if (core.role !== 'candidate' || core.leaderlessTerms <= 1 || id === core.id || core.votes.has(id)) return;
+  core.votes.set(id, false);
+  countVotes(core);
 }
 
 /** A write is durable: if it holds this candidate's vote for itself, that counts from now on. */

@@ -95,8 +95,11 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   // If no term is on disk yet, persist the term before responding. After a restart, a stored term is what makes this member refuse votes
   // for a while (see inLease). The leader relies on that refusal, because this response renews the leader's lease.
   const isForgetful = options.reads === 'lease' && hardStatePersisted.term === 0;
-  if (confirmsConfig || isForgetful) core.sendAfterPersist(response);
+  const waits = confirmsConfig || isForgetful;
+  if (waits) core.sendAfterPersist(response);
   else core.send(response);
+  // On slow disks the leader would hear nobody during that wait, and step down. A response without a round confirms nothing.
+  if (waits && core.writingTicks >= options.heartbeatTicks) core.send({ ...response, readContext: 0 });
 }
 
 /**

@@ -7,6 +7,7 @@ import { becomeFollower } from './election.js';
 import { leaveJointIfDue } from './membership.js';
 import { acknowledgeRound, heartbeat } from './read-index.js';
 import { advanceCommit } from './replication.js';
+import { compareDisks } from './slow-disk.js';
 import type { Progress } from './tracking/progress.js';
 import { abortTransfer, acknowledgeFarewell, continueTransfer, longestVoter, retire } from './transfer.js';
 
@@ -102,8 +103,7 @@ export function handleSnapshotReport(core: Core, id: MemberId, outcome: 'finishe
 
 export function tickLeader(core: Core): void {
   const { electionTicks, heartbeatTicks } = core.options;
-  // Step down if the disk has stalled, so that the other members can elect a working leader.
-  if (core.diskHangs) {
+  if (compareDisks(core)) {
     resign(core);
     return;
   }
@@ -132,17 +132,9 @@ export function tickLeader(core: Core): void {
   retire(core);
 }
 
-/**
- * True if a quorum has answered this leader recently (check-quorum, Raft thesis 6.2). A leader without a quorum cannot commit and must step
- * down.
- *
- * "Recently" means one election timeout plus one heartbeat interval. The extra interval gives followers time to answer the last heartbeat.
- */
+/** True if a quorum has answered this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot commit. */
 function quorumIsActive(core: Core): boolean {
-  const { electionTicks, heartbeatTicks } = core.options;
-  const sinceTick = core.ticks - electionTicks - heartbeatTicks;
-  const isActive = (id: MemberId): boolean => id === core.id || (core.progress.get(id)?.heardTick ?? 0) >= sinceTick;
-  return voteResult(core.config, isActive) === 'won';
+  return voteResult(core.config, (id) => id === core.id || core.hears(id)) === 'won';
 }
 
 /**

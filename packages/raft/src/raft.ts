@@ -11,7 +11,7 @@
  *     replication.ts    a leader's messages                    transfer.ts     handing over leadership
  *     leader.ts         answers and time at a leader           membership.ts   configuration changes
  *     follower.ts       a leader's messages at a follower      ready.ts        the output
- *     suspicion.ts      elections before the timeout
+ *     suspicion.ts      elections before the timeout           slow-disk.ts    when a leader resigns over its disk
  *
  * core.ts and log.ts contain the state.
  */
@@ -36,11 +36,13 @@ import { Core } from './core.js';
 import {
   becomeFollower,
   campaign,
+  countUnreachable,
   handleVoteRequest,
   handleVoteResponse,
   hasPromised,
   inLease,
   persistedVote,
+  tickCandidate,
 } from './election.js';
 import {
   handleAppend,
@@ -85,6 +87,7 @@ export class Raft {
       return;
     }
     core.electionElapsed += 1;
+    if (core.role === 'candidate') tickCandidate(core);
     if (core.suspicion !== undefined) tickSuspicion(core, core.suspicion);
     if (core.electionElapsed < core.electionTimeout || core.options.priority === 0 || !core.isVoter) return;
     if (core.electionElapsed < core.electionTimeout + core.campaignDelayTicks) return;
@@ -224,9 +227,10 @@ export class Raft {
     return applyConfigEntry(this.core, entry);
   }
 
-  /** Tells the leader that it cannot reach the given follower. */
+  /** Tells a leader or a candidate that it cannot reach the given member. */
   reportUnreachable(id: MemberId): void {
     handleUnreachable(this.core, id);
+    countUnreachable(this.core, id);
   }
 
   /** Reports the end of a snapshot transfer. Each install-snapshot message needs a report. */

@@ -88,9 +88,9 @@ export function sendAppend(core: Core, to: MemberId, progress: Progress): void {
     sendSnapshot(core, to, progress);
     return;
   }
-  // If too many appends are in flight, send an empty one. The follower's response then shows whether earlier appends were lost.
+  // If a large probe or too many appends are in flight, send an empty append. The response then shows whether those were lost.
   const isWindowFull = progress.state === 'replicate' && progress.inflights.full();
-  const entries = isWindowFull ? [] : log.slice(progress.next, options.appendBytesMax);
+  const entries = isWindowFull || progress.hasLargeProbe ? [] : log.slice(progress.next, options.appendBytesMax);
   const bytes = log.weightBetween(previousIndex, previousIndex + entries.length);
   core.send({
     type: 'append',

@@ -193,7 +193,7 @@ export const elections: readonly Mutant[] = [
     name: 'quorum-checked-every-tick',
     planted: 'leader: the time in which a quorum must have answered is one tick',
     kind: 'liveness',
-    edits: [inRaft('leader', 'core.ticks - electionTicks - heartbeatTicks', 'core.ticks - 1')],
+    edits: [inRaft('core', 'this.ticks - electionTicks - heartbeatTicks', 'this.ticks - 1')],
   },
   {
     bug: 'own',

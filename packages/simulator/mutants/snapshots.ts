@@ -265,8 +265,8 @@ export const snapshots: readonly Mutant[] = [
     edits: [
       inReplica(
         'core/snapshots/snapshot-sender',
-        'if (!transfer.isAsked && this.#budgetBytes <= 0)',
-        'if (transfer.sent < 0)',
+        'transfer.lastSentTick < resendTicks',
+        'transfer.lastSentTick < resendTicks || this.#budgetBytes <= 0',
       ),
     ],
     test: replicaTest('core/snapshots/snapshot-transfer'),

@@ -290,7 +290,7 @@ export class RaftLog {
   }
 
   handedOut(id: number, tick: number, hardState: HardState): void {
-    this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite });
+    this.writes.push({ id, tick, hardState, durableIndex: this.handedToWrite, othersTicks: undefined });
   }
 
   /** Marks as durable the disk writes of every output batch (Ready) up to this id. Returns the last of those writes. */

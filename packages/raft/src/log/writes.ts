@@ -19,6 +19,8 @@ export interface PendingLogWrite {
   readonly hardState: HardState;
   /** Once this write completes, the current log is durable up to this index. */
   durableIndex: number;
+  /** Leader only: whole ticks that the other voters took to store the same entries; undefined until they have (slow-disk.ts). */
+  othersTicks: number | undefined;
 }
 
 export class WriteQueue {
@@ -31,6 +33,19 @@ export class WriteQueue {
 
   get oldest(): PendingLogWrite | undefined {
     return this.#writes[0];
+  }
+
+  /** The oldest write that holds an entry after `index`. */
+  firstBeyond(index: number): PendingLogWrite | undefined {
+    return this.#writes.find(({ durableIndex }) => durableIndex > index);
+  }
+
+  /** Records that the other voters had stored the log up to `index` before `tick` began. */
+  storedByOthers(index: number, tick: number): void {
+    for (const write of this.#writes) {
+      if (write.durableIndex > index) return;
+      write.othersTicks ??= tick - 1 - write.tick;
+    }
   }
 
   push(write: PendingLogWrite): void {

@@ -17,7 +17,8 @@
  *             +- |           snapshot            | -+
  *                +-------------------------------+
  *
- * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after a response.
+ * - `probe`: the position where the logs agree is unknown. One append is sent at a time, the next one after a response. A large
+ *   probe is repeated without its entries.
  * - `replicate`: appends are pipelined within the in-flight window, and `next` is ahead of `match`.
  * - `snapshot`: no append is sent until the snapshot has arrived or failed.
  *
@@ -40,6 +41,9 @@ export interface ProgressOptions {
   readonly inflightMessagesMax: number;
   readonly inflightBytesMax: number;
 }
+
+/** A probe of up to this size fits one packet, as an empty one does. Repeating its entries saves a round trip after a loss. */
+const SMALL_PROBE_BYTES = 1_280;
 
 /** Names of the states in etcd-io/raft. */
 const STATE_NAMES: Readonly<Record<ProgressState, string>> = {
@@ -74,6 +78,8 @@ export class Progress {
    * heartbeat response. So lost messages cannot stall replication forever.
    */
   probeSent = false;
+  /** True if an unanswered probe has exceeded SMALL_PROBE_BYTES. Its entries may still be crossing a narrow link, or being synced. */
+  hasLargeProbe = false;
   learner: boolean;
   /** Append messages in flight. Invariant: empty outside `replicate`. */
   readonly inflights: Inflights;
@@ -165,6 +171,7 @@ export class Progress {
       if (rejected !== this.next - 1) return false;
       this.next = Math.max(Math.min(rejected, hint + 1), this.match + 1);
       this.probeSent = false;
+      this.hasLargeProbe = false;
     } else {
       // A snapshot is in flight. The rejection concerns an append sent before that snapshot, so ignore it.
       return false;
@@ -186,6 +193,7 @@ export class Progress {
     if (this.state === 'probe') {
       // Every append in this state is a probe, even an empty one. The next index advances only when the response arrives.
       this.probeSent = true;
+      this.hasLargeProbe ||= bytes > SMALL_PROBE_BYTES;
       return;
     }
     if (count > 0) {
@@ -231,6 +239,7 @@ export class Progress {
 
   #reset(state: ProgressState): void {
     this.state = state;
+    this.hasLargeProbe = false;
     this.probeSent = false;
     this.pendingSnapshot = 0;
     this.inflights.reset();

@@ -37,6 +37,7 @@ const MiB = 2 ** 20;
 const ELECTION_SYNCS = 60;
 /** Time limit of an election on fast disks. It leaves room for a split vote. */
 const FAST_ELECTION_MS = 6 * ELECTION_MS;
+const STALLS = 6;
 const SENT_PER_MISSING_MAX = 1.3;
 const LARGE_VALUE_BYTES = 100_000;
 
@@ -83,7 +84,9 @@ class SlowRun {
   constructor(world: World, options: SlowRunOptions) {
     this.#world = world;
     this.#random = world.random.stream('slowness');
-    this.#syncMs = options.syncMs ?? this.#random.pick([300, 600, 1_100, 1_100, 3_000]);
+    // Beside fast disks, a leader whose syncs take about an election timeout may resign at any write.
+    const brief = options.kind === 'mixed disks' ? [] : [300, 600];
+    this.#syncMs = options.syncMs ?? this.#random.pick([...brief, 1_100, 1_100, 3_000]);
     this.#bytesPerSecond = options.bytesPerSecond ?? this.#random.pick([20_000, 100_000, 250_000, 1_000_000]);
     world.onGone = (member, id) => signalEnd(world, member, id);
   }
@@ -166,12 +169,19 @@ class SlowRun {
     return this.#awaitLeader(this.#term, FAST_ELECTION_MS);
   }
 
-  /** The leader dies, and the others lose most or all of their messages for a minute, so that many of their campaigns fail. */
+  /** The leader dies, and for a minute the others' campaigns fail, over lost messages or over disks that stall again and again. */
   #endLongTrouble(): number {
     const [world, term] = [this.#world, this.#term];
-    world.network.setFaults('control', { drop: this.#random.pick([0.6, 0.8, 1]), duplicate: 0 });
+    const drop = this.#random.pick([0, 0.6, 0.8, 1]);
+    world.network.setFaults('control', { drop, duplicate: 0 });
     this.#leader.crash('kill', 'is the leader');
-    this.#pass(MINUTE_MS);
+    const stalling = drop === 0 ? world.upMembers : [];
+    for (let left = STALLS; left > 0; left -= 1) {
+      for (const { disk } of stalling) disk.hang();
+      this.#pass(MINUTE_MS / STALLS);
+      for (const { disk } of stalling) disk.resume();
+      this.#pass(TIMING.tickMs / 4);
+    }
     world.setNetworkFaults(false);
     return this.#awaitLeader(term, FAST_ELECTION_MS);
   }

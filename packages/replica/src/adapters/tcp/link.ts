@@ -377,7 +377,9 @@ export class TcpLink {
       this.#fail(reason);
       return;
     }
-    // Keep the queued frames and reconnect soon: a lost connection usually means that the peer is restarting.
+    // Entries and chunks are useless after a gap. On a narrow link, megabytes of them would delay their own repetition.
+    if (this.#options.channel !== 'control') this.#options.counters.droppedFrames += this.#queue.clear();
+    // Reconnect soon: a lost connection usually means that the peer is restarting.
     this.#ip = undefined;
     this.#options.counters.disconnects += 1;
     const { trace, peer, channel } = this.#options;

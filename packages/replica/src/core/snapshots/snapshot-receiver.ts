@@ -12,7 +12,7 @@ import type { MemberId, Raft, SnapshotMetadata } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
 import type { Clock, Disk, DiskError, Platform, Tracer } from '../../seams/index.js';
 import { type DirectoryIds, type SnapshotFile, SnapshotWriter } from '../../wal/snapshot-file.js';
-import type { PeerMessage, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
+import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '../../wire/index.js';
 import { StateMachine, type StateMachineLoader } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 
@@ -83,6 +83,8 @@ export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions;
   #transfer: Transfer | undefined;
   #finishing: Finishing | undefined;
+  /** The latest transfer that has arrived in full. Its status is `receiving` until the snapshot is durably installed, or rejected. */
+  #whole: { readonly transferId: number; status: SnapshotAck['status'] } | undefined;
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options;
@@ -117,7 +119,7 @@ export class SnapshotReceiver {
   }
 
   begin(from: MemberId, begin: SnapshotBegin): void {
-    // Ignore a new transfer while the previous snapshot is still loading. The sender will retry its `snapshot-begin`.
+    // Ignore a new transfer while the previous snapshot is still loading. The sender is rejected afterwards, and starts again.
     if (this.#finishing !== undefined) return;
     const present = this.#transfer;
     if (present !== undefined) {
@@ -147,17 +149,9 @@ export class SnapshotReceiver {
 
   /** `chunk.bytes` may be a view that is only valid during the call. */
   chunk(from: MemberId, chunk: SnapshotChunk): void {
-    if (this.#finishing !== undefined) {
-      // The comparison of a large state may outlast the sender's patience. The offset 0 makes the sender ask again. A later transfer
-      // gets no response, because a rejection would start the next one at once.
-      if (this.#finishing.transfer.begin.transferId === chunk.transferId)
-        this.#reply(from, chunk.transferId, 'receiving', 0);
-      return;
-    }
     const transfer = this.#transfer;
     if (transfer === undefined || transfer.from !== from || transfer.begin.transferId !== chunk.transferId) {
-      // This member has restarted or dropped the transfer, so it lacks the earlier chunks.
-      this.#reply(from, chunk.transferId, 'rejected', 0);
+      this.#answerOther(from, chunk.transferId);
       return;
     }
     if (chunk.offset !== transfer.receivedBytes) {
@@ -196,9 +190,19 @@ export class SnapshotReceiver {
       transfer.buffers.push(buffer);
       if (!chunk.last) return this.#acknowledge(transfer);
       this.#transfer = undefined;
+      this.#whole = { transferId: transfer.begin.transferId, status: 'receiving' };
       this.#finishing = { transfer, steps: this.#finish(transfer) };
       this.#options.requestTurn();
     });
+  }
+
+  /** Responds to a marker (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from before a restart. */
+  #answerOther(from: MemberId, transferId: number): void {
+    const [transfer, whole] = [this.#transfer, this.#whole];
+    const isWriting = transfer !== undefined && transfer.writtenBytes < transfer.receivedBytes;
+    if (whole?.transferId === transferId) this.#reply(from, transferId, whole.status, 0);
+    // While this member owes an acknowledgement, a rejection would make the sender repeat chunks that have arrived.
+    else if (!isWriting && whole?.status !== 'receiving') this.#reply(from, transferId, 'rejected', 0);
   }
 
   abort(): void {
@@ -212,8 +216,10 @@ export class SnapshotReceiver {
   *#finish(transfer: Transfer): Generator<void, void> {
     const { clock, took } = this.#options;
     const { from, begin, loader, writer } = transfer;
-    const done = (status: 'installed' | 'rejected'): void =>
+    const done = (status: 'installed' | 'rejected'): void => {
+      if (this.#whole?.transferId === begin.transferId) this.#whole.status = status;
       this.#reply(from, begin.transferId, status, transfer.writtenBytes);
+    };
     while (loader.prepare()) yield this.#options.requestTurn();
     let state: StateMachine;
     try {

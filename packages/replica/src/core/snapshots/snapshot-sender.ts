@@ -5,6 +5,10 @@
  * keep the transfer from delaying heartbeats and appends. The follower acknowledges what its disk has confirmed. Unacknowledged chunks are
  * kept, so that a transfer continues after a lost connection. A follower that restarts loses the chunks received so far and rejects the
  * transfer, and Raft then starts a new transfer.
+ *
+ * Silence does not tell a lost chunk from one on a narrow link. So a transfer that waits sends a marker: an empty chunk with an unused
+ * transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is lost if a later marker has come back and
+ * the chunk is still not acknowledged. Only then is it sent again [N6].
  */
 import type { MemberId } from '@quorate/raft';
 import type { Tracer } from '../../seams/index.js';
@@ -12,19 +16,23 @@ import type { PeerMessage, SnapshotAck } from '../../wire/messages.js';
 import { SNAPSHOT_CHUNKS_PER_TURN_MAX, SNAPSHOT_WINDOW_CHUNKS } from '../common/limits.js';
 import type { FrozenState, StateChunks } from '../state/state-machine.js';
 
+const NO_BYTES: Uint8Array = new Uint8Array(0);
+
 export interface SnapshotSenderOptions {
   /** Bandwidth limit shared by all transfers. */
   readonly bytesPerTickMax: number;
   readonly chunkBytes: number;
   /** The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before a restart. */
   readonly firstTransferId: number;
-  /** If no acknowledgement arrives for this many ticks, the outstanding chunks are sent again. */
+  /** A transfer that has sent nothing for this many ticks repeats its lost chunks, or sends a marker. */
   readonly resendTicks: number;
-  /** If no acknowledgement arrives for this many ticks, the transfer fails. */
+  /** If no acknowledgement arrives for this many ticks, the transfer fails unless the follower is active. */
   readonly giveUpTicks: number;
   /** The bytes that the log has taken so far, and those that it keeps in memory for a follower that catches up. */
   readonly window: { readonly appendedBytes: number; readonly bytesMax: number };
   readonly trace: Tracer;
+  /** Whether the follower responds to heartbeats. */
+  isActive(to: MemberId): boolean;
   send(to: MemberId, message: PeerMessage): void;
   finished(to: MemberId, outcome: 'finished' | 'failed'): void;
 }
@@ -33,6 +41,8 @@ interface Chunk {
   readonly offset: number;
   readonly bytes: Uint8Array;
   readonly last: boolean;
+  /** The lowest id that a marker sent after this chunk can have. */
+  nextMarker: number;
 }
 
 interface Transfer {
@@ -52,8 +62,8 @@ interface Transfer {
   unacknowledged: Chunk[];
   /** Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged chunks. */
   sent: number;
-  /** True if a chunk has been sent since the follower's last acknowledgement. */
-  isAsked: boolean;
+  /** Id of the latest marker that has come back; 0 if none has. */
+  returnedMarker: number;
   lastHeardTick: number;
   lastSentTick: number;
 }
@@ -101,8 +111,9 @@ export class SnapshotSender {
     if (!isSpared) state.allowAbort(() => this.#abort(to));
     const source = state.chunks();
     const { window } = this.#options;
+    const id = this.#nextId++;
     this.#transfers.set(to, {
-      id: this.#nextId++,
+      id,
       term,
       isSpared,
       state,
@@ -114,23 +125,28 @@ export class SnapshotSender {
       produced: 0,
       unacknowledged: [],
       sent: 0,
-      isAsked: false,
+      returnedMarker: 0,
       lastHeardTick: this.#nowTick,
       lastSentTick: this.#nowTick,
     });
     this.#options.trace.event('snapshot-send', { to, index: state.metadata.index, term });
-    this.#begin(to);
+    const { metadata, bytesEstimate: totalBytesEstimate } = state;
+    this.#options.send(to, { kind: 'snapshot-begin', transferId: id, metadata, term, totalBytesEstimate });
   }
 
   acknowledge(from: MemberId, ack: SnapshotAck): void {
     const transfer = this.#transfers.get(from);
-    if (transfer === undefined || transfer.id !== ack.transferId) return;
+    if (transfer === undefined) return;
+    if (transfer.id !== ack.transferId) {
+      // A higher id stems from before this member's restart.
+      if (ack.transferId < this.#nextId) transfer.returnedMarker = Math.max(transfer.returnedMarker, ack.transferId);
+      return;
+    }
     if (ack.status !== 'receiving') {
       this.#end(from, ack.status === 'installed' ? 'finished' : 'failed');
       return;
     }
     transfer.lastHeardTick = this.#nowTick;
-    transfer.isAsked = false;
     while (transfer.unacknowledged.length > 0) {
       const [first] = transfer.unacknowledged;
       if (first === undefined || first.offset + first.bytes.length > ack.offset) break;
@@ -144,14 +160,11 @@ export class SnapshotSender {
     const { bytesPerTickMax, resendTicks, giveUpTicks, window } = this.#options;
     this.#budgetBytes = Math.min(this.#budgetBytes + bytesPerTickMax, 2 * bytesPerTickMax);
     for (const [to, transfer] of this.#transfers) {
-      // Do not time out the follower while this transfer is only waiting for the rate limit.
-      if (!transfer.isAsked && this.#budgetBytes <= 0) transfer.lastHeardTick = this.#nowTick;
-      if (this.#nowTick - transfer.lastHeardTick >= giveUpTicks || window.appendedBytes > transfer.logBytesMax) {
-        this.#end(to, 'failed');
-      } else if (this.#nowTick - Math.max(transfer.lastHeardTick, transfer.lastSentTick) >= resendTicks) {
-        if (transfer.unacknowledged[0]?.offset === 0 || transfer.produced === 0) this.#begin(to);
-        transfer.sent = 0;
-      }
+      const isDead = this.#nowTick - transfer.lastHeardTick >= giveUpTicks && !this.#options.isActive(to);
+      if (isDead || window.appendedBytes > transfer.logBytesMax) this.#end(to, 'failed');
+      else if (this.#nowTick - transfer.lastSentTick < resendTicks) continue;
+      else if (hasLostChunk(transfer)) transfer.sent = 0;
+      else this.#sendMarker(to, transfer);
     }
   }
 
@@ -187,26 +200,22 @@ export class SnapshotSender {
       const chunk = transfer.unacknowledged[transfer.sent] ?? this.#produce(transfer);
       if (chunk === undefined) continue;
       transfer.sent += 1;
-      transfer.isAsked = true;
+      chunk.nextMarker = this.#nextId;
       transfer.lastSentTick = this.#nowTick;
       this.#budgetBytes -= chunk.bytes.length;
       bytes += chunk.bytes.length;
-      this.#options.send(to, { kind: 'snapshot-chunk', transferId: transfer.id, ...chunk });
+      const { offset, last } = chunk;
+      this.#options.send(to, { kind: 'snapshot-chunk', transferId: transfer.id, offset, bytes: chunk.bytes, last });
     }
     return bytes;
   }
 
-  #begin(to: MemberId): void {
-    const transfer = this.#transfers.get(to);
-    if (transfer === undefined) return;
+  #sendMarker(to: MemberId, transfer: Transfer): void {
     transfer.lastSentTick = this.#nowTick;
-    this.#options.send(to, {
-      kind: 'snapshot-begin',
-      transferId: transfer.id,
-      metadata: transfer.state.metadata,
-      term: transfer.term,
-      totalBytesEstimate: transfer.state.bytesEstimate,
-    });
+    // The follower may have restarted, or its acknowledgement may be lost. A chunk at an offset that cannot fit makes it report its state.
+    const empty = { kind: 'snapshot-chunk', offset: transfer.produced + 1, bytes: NO_BYTES, last: false } as const;
+    this.#options.send(to, { ...empty, transferId: transfer.id });
+    this.#options.send(to, { ...empty, transferId: this.#nextId++ });
   }
 
   #produce(transfer: Transfer): Chunk | undefined {
@@ -214,7 +223,7 @@ export class SnapshotSender {
     if (bytes === undefined) return undefined;
     transfer.ahead = transfer.source.next(this.#options.chunkBytes);
     if (bytes.length === 0) return undefined;
-    const chunk: Chunk = { offset: transfer.produced, bytes, last: transfer.ahead === undefined };
+    const chunk: Chunk = { offset: transfer.produced, bytes, last: transfer.ahead === undefined, nextMarker: 0 };
     transfer.produced += bytes.length;
     transfer.unacknowledged.push(chunk);
     return chunk;
@@ -241,4 +250,8 @@ export class SnapshotSender {
 /** True if the transfer can send a chunk now: either a retransmission, or new data that fits in the send window. */
 function hasChunk({ unacknowledged, sent, ahead }: Transfer): boolean {
   return sent < unacknowledged.length || (ahead !== undefined && unacknowledged.length < SNAPSHOT_WINDOW_CHUNKS);
+}
+
+function hasLostChunk({ unacknowledged: [oldest], sent, returnedMarker }: Transfer): boolean {
+  return oldest !== undefined && sent > 0 && oldest.nextMarker <= returnedMarker;
 }

@@ -20,7 +20,7 @@ import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
 import { SnapshotSender } from './snapshot-sender.js';
 import { SnapshotTaker } from './snapshot-taker.js';
 
-/** A transfer fails if it gets no response for this many election timeouts. */
+/** A transfer fails if it gets no response for this many election timeouts, and the follower ignores heartbeats too. */
 const GIVE_UP_ELECTIONS = 20;
 /** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
 const TRANSFER_ID_BOUND = 2 ** 52;
@@ -99,6 +99,7 @@ export class Snapshots {
       bytesPerTickMax: Math.max(1, Math.floor((snapshotBytesPerSecondMax * tickMs) / 1000)),
       resendTicks: electionTicks,
       window: owner.window,
+      isActive: (to) => owner.raft.status().progress.some(({ member, isActive }) => member === to && isActive),
       giveUpTicks,
       trace,
       send,

@@ -172,6 +172,22 @@ describe('TcpNetwork', () => {
     stalled.server.close();
   });
 
+  test('[N6] drops the entries that wait behind a lost connection', async (t) => {
+    const stalled = await stalledMember(2);
+    t.after(() => void stalled.server.close());
+    const one = await start(1, { limits: { backoffFirstMs: 600_000, backoffMaxMs: 600_000 } });
+    one.network.setPeers([{ id: 2, address: stalled.address }]);
+    const frame = Buffer.alloc(1_000_000);
+    for (let left = 50; left > 0; left -= 1) one.network.send(2, 'append', [frame]);
+    await waitUntil(() => connected(one, 2) && statsOf(one, 2).sentFrames > 0, 'both channels are open');
+    for (const socket of stalled.sockets) socket.destroy();
+    await waitUntil(() => statsOf(one, 2).disconnects >= 2, 'both losses are noticed');
+    const { queuedBytes } = statsOf(one, 2);
+    await one.network.close();
+    for (const socket of stalled.sockets) socket.destroy();
+    assert.equal(queuedBytes, 0);
+  });
+
   test('gives up a peer that stopped reading, and dials again', async () => {
     const stalled = await stalledMember(2);
     const one = await start(1, { limits: QUICK });

@@ -4,6 +4,7 @@ import { describe, it } from 'node:test';
 import { NO_MEMBER } from '@quorate/raft';
 import { encodeCommand, putOf } from '@quorate/store';
 import { nodePlatform } from '../../../src/adapters/system/platform.js';
+import { SNAPSHOT_WINDOW_CHUNKS } from '../../../src/core/common/limits.js';
 import { type ArrivedSnapshot, SnapshotReceiver } from '../../../src/core/snapshots/snapshot-receiver.js';
 import { SnapshotSender } from '../../../src/core/snapshots/snapshot-sender.js';
 import { StateMachine } from '../../../src/core/state/state-machine.js';
@@ -51,6 +52,10 @@ class Pair {
   turnRequested = false;
   /** Whether the receiver is still comparing the snapshot with its own state. */
   isComparing = false;
+  /** Whether the receiver responds to heartbeats. */
+  isActive = false;
+  /** Whether the receiver's log is reset as soon as the snapshot has arrived. */
+  installsAtOnce = true;
 
   constructor(bytesPerTickMax = 1_000_000) {
     this.sender = new SnapshotSender({
@@ -61,6 +66,7 @@ class Pair {
       window: { appendedBytes: 0, bytesMax: 0 },
       giveUpTicks: GIVE_UP_TICKS,
       trace: noTrace,
+      isActive: () => this.isActive,
       send: (_to, message) => void this.toReceiver.push(message),
       finished: (to, outcome) => void this.outcomes.push(`${to} ${outcome}`),
     });
@@ -80,7 +86,7 @@ class Pair {
       makeWayFor: () => ({ next: () => ({ done: !this.isComparing, value: undefined }) }),
       arrived: (snapshot) => {
         this.arrived.push(snapshot);
-        snapshot.done('installed');
+        if (this.installsAtOnce) snapshot.done('installed');
       },
       failed: (error) => assert.fail(error),
       requestTurn: () => {
@@ -114,6 +120,19 @@ class Pair {
 
   ticks(count: number): void {
     for (let i = 0; i < count; i++) this.sender.tick();
+  }
+
+  /** Runs for that many ticks, and returns the number of chunks with data that reach the receiver. */
+  chunksDuring(ticks: number): number {
+    let chunks = 0;
+    for (let left = ticks; left > 0; left--) {
+      this.ticks(1);
+      this.run((message) => {
+        if (message.kind === 'snapshot-chunk' && message.bytes.length > 0) chunks += 1;
+        return true;
+      });
+    }
+    return chunks;
   }
 
   /** Checks that exactly one snapshot arrived, and that it contains the sender's state. */
@@ -183,14 +202,41 @@ describe('a snapshot that is being sent', () => {
     // Simulate a temporary outage: deliver the first ten chunks and drop the rest.
     pair.run((message) => message.kind !== 'snapshot-chunk' || ++chunks <= 10);
     assert.deepEqual(pair.outcomes, []);
-    const before = chunks;
-    pair.ticks(RESEND_TICKS);
-    pair.run((message) => {
-      if (message.kind === 'snapshot-chunk') chunks += 1;
-      return true;
-    });
+    assert.equal(pair.chunksDuring(2 * RESEND_TICKS), chunksOf(pair.state) - 10);
     pair.checkArrived();
-    assert.equal(chunks - before, chunksOf(pair.state) - 10);
+  });
+
+  it('repeats nothing on a link that takes longer than any timeout', () => {
+    const pair = new Pair();
+    pair.isActive = true;
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    for (let tick = 0; tick < 2 * GIVE_UP_TICKS; tick++) {
+      pair.sender.pump();
+      pair.ticks(1);
+    }
+    assert.equal(pair.chunksDuring(1), chunksOf(pair.state));
+    pair.checkArrived();
+  });
+
+  it('repeats no chunk after a loss of acknowledgements', () => {
+    const pair = new Pair();
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    pair.run(({ kind }) => kind !== 'snapshot-ack');
+    assert.equal(pair.chunksDuring(2 * RESEND_TICKS), chunksOf(pair.state) - SNAPSHOT_WINDOW_CHUNKS);
+    pair.checkArrived();
+  });
+
+  it('repeats nothing while the receiver waits for its disk', () => {
+    const pair = new Pair();
+    pair.installsAtOnce = false;
+    pair.disk.hang();
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    const before = pair.chunksDuring(2 * GIVE_UP_TICKS);
+    pair.disk.resume();
+    assert.equal(before + pair.chunksDuring(2 * GIVE_UP_TICKS), chunksOf(pair.state));
+    pair.arrived[0]?.done('installed');
+    pair.run();
+    pair.checkArrived();
   });
 
   it('survives the loss of any single message', () => {
@@ -376,6 +422,7 @@ describe('a snapshot that is being sent', () => {
       window: { appendedBytes: 0, bytesMax: 0 },
       giveUpTicks: GIVE_UP_TICKS,
       trace: noTrace,
+      isActive: () => false,
       send: (to, message) => void sent.push([to, message]),
       finished: (to, outcome) => void outcomes.push(`${to} ${outcome}`),
     });

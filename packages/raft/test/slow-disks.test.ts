@@ -1,0 +1,157 @@
+/** Leaders and elections on disks whose writes outlast the election timeout. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { EMPTY_CONFIG, type MemberId } from '../src/index.js';
+import { RaftCluster } from '../src/testing/index.js';
+
+const ELECTION_TICKS = 10;
+const SLOW = 3 * ELECTION_TICKS;
+const HUNG = Number.POSITIVE_INFINITY;
+
+/** A cluster that member 1 leads in term 2. Each member's writes then take its number of ticks. */
+class Disks {
+  readonly cluster: RaftCluster;
+  readonly #writeTicks: readonly number[];
+
+  constructor(...writeTicks: readonly number[]) {
+    this.#writeTicks = writeTicks;
+    const voters = writeTicks.map((_, at) => at + 1);
+    this.cluster = new RaftCluster({
+      config: { ...EMPTY_CONFIG, voters },
+      members: voters,
+      settings: { random: () => 0 },
+    });
+    this.cluster.member(1).run((raft) => raft.campaign());
+    this.cluster.runUntilIdle();
+  }
+
+  /** Returns the ticks until `isDone`, or Infinity if 50 election timeouts are not enough. */
+  ticksUntil(isDone: () => boolean): number {
+    for (let ticks = 0; ticks < 50 * ELECTION_TICKS; ticks++) {
+      if (isDone()) return ticks;
+      for (const member of this.cluster.up) {
+        this.#settle();
+        member.run((raft) => raft.tick());
+      }
+    }
+    return Infinity;
+  }
+
+  ticksUntilResignation(): number {
+    this.cluster.member(1).run((raft) => raft.propose(new Uint8Array(1)));
+    return this.ticksUntil(() => this.roleOf(1) !== 'leader');
+  }
+
+  roleOf(id: MemberId): string {
+    return this.cluster.member(id).raft.role;
+  }
+
+  #settle(): void {
+    const { cluster } = this;
+    do {
+      for (const envelope of cluster.network.splice(0)) cluster.deliver(envelope);
+      for (const member of cluster.up) {
+        const { id, raft, writing } = member;
+        while (raft.hasReady()) cluster.take(id);
+        const isDue = (): boolean => raft.core.writingTicks >= (this.#writeTicks[id - 1] ?? 0);
+        while (writing[0] !== undefined && (!writing[0].ready.mustSync || isDue())) cluster.write(id);
+        member.apply();
+      }
+    } while (cluster.network.length > 0);
+  }
+}
+
+test('a leader stays unless the other disks are clearly better', () => {
+  for (const disks of [[HUNG], [SLOW, SLOW, SLOW], [2 * SLOW, SLOW, SLOW], [SLOW, SLOW, 0]]) {
+    assert.equal(new Disks(...disks).ticksUntilResignation(), Infinity, disks.join());
+  }
+});
+
+test('a leader resigns for a majority with better disks', () => {
+  assert.equal(new Disks(HUNG, HUNG, 0, 0, 0).ticksUntilResignation(), ELECTION_TICKS + 1);
+});
+
+test('a leader resigns if all voters that it hears have better disks', () => {
+  const disks = new Disks(HUNG, 0, 0);
+  disks.cluster.cut(3, 1);
+  assert.ok(disks.ticksUntilResignation() < 5 * ELECTION_TICKS);
+});
+
+test('a leader with a dead disk resigns in the end, for a majority that it cannot hear', () => {
+  const disks = new Disks(HUNG, HUNG, 0, 0, 0);
+  disks.cluster.cut(5, 1);
+  assert.equal(disks.ticksUntilResignation(), 32 * ELECTION_TICKS + 1);
+});
+
+test('a leader stays while slow disks store the commit of a membership change', () => {
+  const disks = new Disks(SLOW, SLOW, SLOW);
+  const leader = disks.cluster.member(1);
+  const changes = [{ type: 'add-learner', member: 4 }] as const;
+  leader.run((raft) => raft.proposeConfigChange({ changes, transition: 'auto', context: new Uint8Array(0) }));
+  assert.equal(
+    disks.ticksUntil(() => disks.roleOf(1) !== 'leader'),
+    Infinity,
+  );
+  assert.deepEqual(leader.raft.config.learners, [4]);
+});
+
+test('slow and mixed disks elect a leader that stays', () => {
+  for (const others of [
+    [SLOW, SLOW],
+    [0, SLOW],
+    [0, 0, SLOW, SLOW],
+  ]) {
+    const disks = new Disks(0, ...others);
+    disks.cluster.member(1).crash();
+    const leader = (): MemberId | undefined => disks.cluster.up.find(({ id }) => disks.roleOf(id) === 'leader')?.id;
+    assert.ok(disks.ticksUntil(() => leader() !== undefined) < Infinity, others.join());
+    assert.equal(
+      disks.ticksUntil(() => leader() === undefined),
+      Infinity,
+      others.join(),
+    );
+  }
+});
+
+/** Lets member 2 win `terms` pre-votes and lose its requests for votes. Returns its timeout in each term, in election timeouts. */
+function failCampaigns(cluster: RaftCluster, terms: number): readonly number[] {
+  const member = cluster.member(2);
+  cluster.isolate(2);
+  const timeouts = Array.from({ length: terms }, () => {
+    member.run((raft) => raft.campaign());
+    assert.equal(member.raft.core.electionTimeout, ELECTION_TICKS, 'a pre-vote keeps the plain timeout');
+    member.run((raft) => raft.step({ type: 'pre-vote-response', from: 3, to: 2, term: raft.term + 1, granted: true }));
+    cluster.runUntilIdle();
+    return member.raft.core.electionTimeout / ELECTION_TICKS;
+  });
+  cluster.heal();
+  return timeouts;
+}
+
+test('only a candidate doubles its timeout, up to a limit, and until it knows a leader', () => {
+  const { cluster } = new Disks(0, 0, 0);
+  assert.deepEqual(failCampaigns(cluster, 7), [1, 2, 4, 8, 16, 32, 32]);
+  cluster
+    .member(2)
+    .run((raft) => raft.step({ type: 'heartbeat', from: 3, to: 2, term: raft.term, commit: 0, readContext: 0 }));
+  assert.deepEqual(failCampaigns(cluster, 2), [1, 2]);
+});
+
+test('a candidate with a long timeout repeats its lost requests', () => {
+  const disks = new Disks(0, 0, 0);
+  disks.cluster.member(1).crash();
+  // Member 3 never campaigns, as if its log were too short.
+  disks.cluster.member(3).raft.core.campaignDelayTicks = Infinity;
+  failCampaigns(disks.cluster, 7);
+  assert.ok(disks.ticksUntil(() => disks.roleOf(2) === 'leader') < 2 * ELECTION_TICKS);
+});
+
+test('a split vote does not wait a long timeout for an unreachable voter', () => {
+  const { cluster } = new Disks(0, 0, 0);
+  const member = cluster.member(2);
+  failCampaigns(cluster, 7);
+  member.run((raft) => raft.reportUnreachable(1));
+  assert.equal(member.raft.role, 'candidate');
+  member.run((raft) => raft.step({ type: 'vote-response', from: 3, to: 2, term: raft.term, granted: false }));
+  assert.deepEqual([member.raft.role, member.raft.core.electionTimeout], ['follower', ELECTION_TICKS]);
+});

@@ -1,0 +1,31 @@
+/** Tests progress on slow disks and narrow links. TEST_SEED chooses the first seed, and TEST_RUNS the number of seeds of each kind. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { runSlow, SLOW_KINDS, type SlowKind } from '../src/swarm/slow-run.js';
+
+const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
+const RUNS = Number(process.env['TEST_RUNS'] ?? 6);
+const TIMELINE_LINES = 400;
+const TITLES: Readonly<Record<SlowKind, string>> = {
+  'equal disks': 'members with equally slow disks serve, keep their leader, and replace a dead one',
+  'mixed disks': 'members with slow and fast disks find a leader that stays',
+  log: 'the log crosses a narrow link once',
+  snapshot: 'a snapshot crosses a narrow link once',
+  'hung leader': 'a leader whose disk alone hangs is soon replaced',
+  'long trouble': 'a leader is elected soon after a minute of lost messages or stalled disks',
+};
+
+for (const kind of SLOW_KINDS) {
+  test(TITLES[kind], (t) => {
+    let worst = 0;
+    for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {
+      const { failure, figure } = runSlow({ seed, kind });
+      if (failure !== undefined) {
+        const { lines } = runSlow({ seed, kind, linesMax: TIMELINE_LINES });
+        assert.fail(`seed ${seed}: ${failure.message}\n${lines.join('\n')}`);
+      }
+      worst = Math.max(worst, figure);
+    }
+    t.diagnostic(`the worst figure of ${RUNS} seeds is ${worst.toFixed(2)}`);
+  });
+}
