@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { connect } from '@quorate/client';
 import { ProcessCluster, SlowSyncs, withoutSlowSyncs } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
 import { shortLivedCommand, statusOf } from './support.js';
 
 const SYNC_MS = 1_100;
@@ -29,6 +30,9 @@ describe('with every sync at 1.1 s', { skip: withoutSlowSyncs(), concurrency: tr
         t.diagnostic(`${writes} writes in ${SLOW_MS} ms`);
         assert.ok(writes <= SLOW_MS / SYNC_MS + 1, 'the syncs were not slow');
         assert.equal(lock.signal.aborted, false);
+        await leader.waitLog(/the disk is slow.*syncMs\D+\d{4}/);
+        const { out } = await quorate(['status'], { QUORATE_ENDPOINTS: leader.address });
+        assert.match(out, new RegExp(`the disk of ${leader.name} is slow: a sync takes \\d{4} ms`));
         assert.equal((await statusOf(await cluster.leader())).term, term);
       } finally {
         await store.close();
