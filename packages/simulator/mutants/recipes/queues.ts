@@ -88,7 +88,7 @@ export const queues: readonly Mutant[] = [
     edits: [
       inQueue(
         'dispatch/backlog-job',
-        'Math.max(this.rankRevision, this.modRevision, this.rejoinedRevision)',
+        'Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.rejoinedRevision)',
         'this.rankRevision',
       ),
     ],
