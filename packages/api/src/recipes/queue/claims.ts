@@ -228,7 +228,8 @@ export class Claims {
     };
     const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
     const ending = [...this.#releasing(claim), ...delayOrLeave];
-    if (!isRetried) ending.push(...this.#keeping(id, undefined));
+    if (isRetried) ending.push(op.delete(keys.mark('postponed', id)));
+    else ending.push(...this.#keeping(id, undefined));
     try {
       return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {

@@ -133,7 +133,8 @@ export async function jobOf<Type>(
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
-  const isPostponed = queued !== undefined && postponed !== undefined && postponed.modRevision >= queued.modRevision;
+  // A worker of 0.9.0 rewrites a failed job, and leaves the mark. An import writes the mark before the job's first version.
+  const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? clipped(textOf(postponed.value)) : errorOf(job);
   const optional = {
     group,

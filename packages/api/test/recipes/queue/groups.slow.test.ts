@@ -110,6 +110,10 @@ test('the reason of a postponement lasts until the next error, and its mark no l
   );
   await store.clock.advance(500);
   assert.equal((await store.kv.get('q/jobs/done'))?.version, 1);
+  for await (const { key, value } of store.kv.scan({ prefix: 'q/' })) await store.kv.put(`copy-${String(key)}`, value);
+  void store.queue('copy-q').work(() => {});
+  await store.clock.advance(10);
+  assert.equal((await store.queue('copy-q').get('done'))?.error, 'busy');
   await queue.remove('removed');
   // A process of 0.9.0 knows no such mark.
   for (const kind of ['jobs', 'delays']) await store.kv.delete(`q/${kind}/old`);

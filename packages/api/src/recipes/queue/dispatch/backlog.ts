@@ -386,7 +386,9 @@ export class Backlog {
     }
     for (const kind of ['alone', 'shared', 'postponed'] as const) {
       const mark = entry[kind];
-      if (mark === undefined || (addedRevision > 0 && mark.createRevision >= addedRevision)) continue;
+      // An import writes a postponement's mark before its job.
+      if (mark === undefined || (addedRevision > 0 && (kind === 'postponed' || mark.createRevision >= addedRevision)))
+        continue;
       this.#changes.leftovers.push(mark);
       entry[kind] = undefined;
     }
