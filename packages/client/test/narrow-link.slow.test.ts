@@ -59,6 +59,15 @@ for (const [name, open] of [
   });
 }
 
+test('a read ends if each of its attempts breaks at the same point', { timeout: 120_000 }, async (t) => {
+  const { near, link } = await behindLinks(t);
+  await near.kv.put('a/1', LARGE);
+  link.bytesBackMax = 40_000;
+  await using store = await connect({ endpoints: [link.endpoint], callTimeoutMs: 3_000 });
+  await assert.rejects(store.kv.scan({ prefix: 'a/' }).next(), { kind: 'unavailable' });
+  await assert.rejects(store.cache({ prefix: 'a/' }), { code: 'timeout' });
+});
+
 for (const direction of ['uploads', 'downloads']) {
   test(`a lock outlasts its holder's ${direction}, and the spare connection closes afterwards`, async (t) => {
     const { near, link } = await behindLinks(t);

@@ -6,15 +6,28 @@
 /** The key is a symbol, so that it passes through the options of public calls without being one of them. */
 export const ON_PROGRESS: unique symbol = Symbol.for('quorate.onProgress');
 
-/** Returns the options with the mark. `onProgress` is called when bytes of the request leave, or bytes of its response arrive. */
-export function patient<Options extends object>(options: Options, onProgress: () => void = () => {}): Options {
+/** Receives the number of bytes that the present attempt has moved. */
+export type OnProgress = (bytes: number) => void;
+
+/** Returns the options with the mark. */
+export function patient<Options extends object>(options: Options, onProgress: OnProgress = () => {}): Options {
   return { ...options, [ON_PROGRESS]: onProgress };
 }
 
 /** Returns the listener of options that have the mark and no deadline. */
 export function onProgressOf(options: {
   readonly deadlineMs?: number;
-  readonly [ON_PROGRESS]?: () => void;
-}): (() => void) | undefined {
+  readonly [ON_PROGRESS]?: OnProgress;
+}): OnProgress | undefined {
   return options.deadlineMs === undefined ? options[ON_PROGRESS] : undefined;
+}
+
+/** Calls the listener only when an attempt gets further than all before it. A proxy may end every attempt at the same point. */
+export function whenFurther(listener: OnProgress): OnProgress {
+  let mostBytes = 0;
+  return (bytes) => {
+    if (bytes <= mostBytes) return;
+    mostBytes = bytes;
+    listener(bytes);
+  };
 }

@@ -6,6 +6,7 @@ import { checks } from '../arguments/kinds.js';
 import { type Bytes, textOf } from '../arguments/values.js';
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
+import { type OnProgress, whenFurther } from '../common/progress.js';
 import { cancelled, linked, onAbort } from '../common/signals.js';
 import { withCaller } from '../common/stacks.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -169,7 +170,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   async #run(signal: AbortSignal | undefined, deadlineMs: number | undefined, filled: () => void): Promise<void> {
     const ends = linked(signal, this.#closed.signal);
     const deadline = deadlineOf(this.#store, 'cache', ends, deadlineMs ?? DEADLINE_MS);
-    const onProgress = deadlineMs === undefined ? deadline.restart : undefined;
+    const onProgress = deadlineMs === undefined ? whenFurther(deadline.restart) : undefined;
     try {
       for await (const change of this.#changes(ends.signal, onProgress)) {
         deadline.clear();
@@ -191,7 +192,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   }
 
   /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
-  async *#changes(signal: AbortSignal, onProgress?: () => void): AsyncGenerator<FollowedChange, void, undefined> {
+  async *#changes(signal: AbortSignal, onProgress?: OnProgress): AsyncGenerator<FollowedChange, void, undefined> {
     const onDoubt = (isInDoubt: boolean): void => {
       this.#isInDoubt = isInDoubt;
       this.#wake();

@@ -9,7 +9,7 @@
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
 import { bounded } from '../common/bounds.js';
 import { idOf, octets } from '../common/octets.js';
-import { patient } from '../common/progress.js';
+import { type OnProgress, patient } from '../common/progress.js';
 import { linked } from '../common/signals.js';
 import type { KeyValue, RangeResult, WatchEvent } from '../store/backend.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -48,7 +48,7 @@ export interface FollowOptions {
   /** Called with true when an outage begins, and with false once the yielded state is known to be the store's. */
   readonly onDoubt?: (isInDoubt: boolean) => void;
   /** Called when a part of a full read arrives. */
-  readonly onProgress?: (() => void) | undefined;
+  readonly onProgress?: OnProgress | undefined;
 }
 
 /**

@@ -102,7 +102,7 @@ export class HttpCalls {
             text += piece;
             if (onProgress === undefined) continue;
             restart?.();
-            onProgress();
+            onProgress(text.length);
           }
           const [line = ''] = text.split('\n');
           this.#hasMetVoter ||= needsVoter(method, request);

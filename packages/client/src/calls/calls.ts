@@ -123,7 +123,8 @@ export class Calls {
     if (local?.revision === 0) this.router?.stayHomeForGood();
     const metadata = metadataOf(options.metadata);
     const call = this.#begin(options.deadlineMs ?? this.settings.callTimeoutMs, options.signal);
-    call.onProgress = onProgressOf(options);
+    const onProgress = onProgressOf(options);
+    if (onProgress !== undefined) call.bePatient(onProgress);
     if (!this.#admission.tryCall() && !(await this.#admission.wait(call))) {
       this.#pending.delete(call);
       const failure = call.interruption as CallFailure;

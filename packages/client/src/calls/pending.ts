@@ -5,6 +5,7 @@
  * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
  */
 import { setMaxListeners } from 'node:events';
+import { type OnProgress, whenFurther } from '@quorate/api/common/progress';
 import { GRPC_CODES } from '@quorate/proto';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import type { CallFailure } from '../common/errors.js';
@@ -26,7 +27,7 @@ export class PendingCall implements CallLimits {
   tokenRenewals = 0;
   /** The error of the last attempt that was followed by another. */
   lastError: Error | undefined;
-  onProgress: (() => void) | undefined;
+  onProgress: OnProgress | undefined;
   readonly #timeoutMs: number;
   #work: Interruptible | undefined;
 
@@ -42,10 +43,12 @@ export class PendingCall implements CallLimits {
     if (interruption !== undefined) work.cancel(interruption.grpcCode, interruption.message, interruption.cause);
   }
 
-  progressed(): void {
-    if (this.onProgress === undefined) return;
-    this.deadlineMs = performance.now() + this.#timeoutMs;
-    this.onProgress();
+  /** Makes the timeout count only the time without progress. */
+  bePatient(onProgress: OnProgress): void {
+    this.onProgress = whenFurther((bytes) => {
+      this.deadlineMs = performance.now() + this.#timeoutMs;
+      onProgress(bytes);
+    });
   }
 
   check(nowMs: number): void {

@@ -8,6 +8,7 @@
  * - The server sent a GOAWAY saying that it will not process the stream (RFC 9113 section 8.7).
  */
 import { Buffer } from 'node:buffer';
+import type { OnProgress } from '@quorate/api/common/progress';
 import { FRAME_BYTES_DEFAULT, Inbox } from '@quorate/grpc/wire';
 import { GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
@@ -31,9 +32,7 @@ export interface CallLimits {
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
   /** Set if the timeout counts only the time without a byte. The deadline then moves, so the server is not told. */
-  readonly onProgress?: (() => void) | undefined;
-  /** Notes that a part of the request has left, or a part of the response has arrived. */
-  progressed(): void;
+  readonly onProgress?: OnProgress | undefined;
   /** Sets the work that is canceled when a limit is reached. */
   interruptWith(work: Interruptible): void;
   /** Cancels that work now if the signal is aborted or the deadline has passed. */
@@ -98,6 +97,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   readonly #owner: CallOwner;
   readonly #messages: MessageReader;
   #hasHeaders = false;
+  #movedBytes = 0;
   /** Received bytes that have not been given back to the server's window. */
   #uncreditedBytes = 0;
   #isPaused = false;
@@ -153,6 +153,11 @@ export class GrpcCall implements Interruptible, MessageSink {
 
   // Methods for the connection.
 
+  /** Counts bytes of the request that have left, or bytes of the response that have arrived. */
+  moved(bytes: number): void {
+    this.request.limits.onProgress?.((this.#movedBytes += bytes));
+  }
+
   drained(): void {
     this.#owner.drained?.();
   }
@@ -172,7 +177,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   receiveData(bytes: Buffer, start: number, end: number, frameBytes: number, isLast: boolean): void {
     this.isRemoteClosed = isLast;
     this.#uncreditedBytes += frameBytes;
-    this.request.limits.progressed();
+    this.moved(frameBytes);
     if (!this.#hasHeaders) return this.cancel(GRPC_CODES.INTERNAL, 'the server sent data before its headers');
     if (this.#uncreditedBytes > STREAM_WINDOW_BYTES) {
       return this.cancel(GRPC_CODES.INTERNAL, 'the server sent more than flow control allows');

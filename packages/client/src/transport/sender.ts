@@ -99,14 +99,8 @@ export class Sender {
     const nowMs = performance.now();
     // Older calls go first, so that the server holds few incomplete requests.
     for (const call of this.#sending) {
-      const {
-        request: { limits },
-        queuedBytes,
-      } = call;
-      limits.check(nowMs);
+      call.request.limits.check(nowMs);
       if (!call.isOver && this.#writeData(call)) this.#sending.delete(call);
-      // Only the later parts of a request are progress, because each retry sends a first part.
-      if (call.queuedBytes < queuedBytes) limits.progressed();
     }
     for (let call = this.queued.first; call !== undefined; call = this.queued.first) {
       if (!mayOpen || this.#roomBytes <= 0 || this.#window <= 0 || this.streams.size >= this.#streamsMax) break;
@@ -144,6 +138,7 @@ export class Sender {
       else outbox[0] = first.subarray(bytes);
       call.queuedBytes -= bytes;
       call.sendCredit -= bytes;
+      call.moved(bytes);
       this.#window -= bytes;
       call.isLocalClosed = call.isEnding && outbox.length === 0;
       const flags = call.isLocalClosed ? Flag.endStream : Flag.none;

@@ -17,6 +17,8 @@ export class Link {
   bytesForth = 0;
   /** Bytes that the server has sent. */
   bytesBack = 0;
+  /** Bytes that a client gets on one connection, which then ends. */
+  bytesBackMax: number = Infinity;
   /** Data recorded in both directions; undefined if recording is off. */
   kept: Buffer[] | undefined;
   readonly #server: Server;
@@ -41,7 +43,7 @@ export class Link {
           // A silent network hides disconnects too, so close the other side only if the proxy is not silent.
           if (!this.isSilent) to.destroy();
         });
-        this.#carry(from, to);
+        this.#carry(from, to, from === far ? this.bytesBackMax : Infinity);
       }
     });
   }
@@ -71,7 +73,7 @@ export class Link {
     });
   }
 
-  #carry(from: Socket, to: Socket): void {
+  #carry(from: Socket, to: Socket, bytesMax: number): void {
     const waiting: { readonly chunk: Buffer; readonly dueMs: number }[] = [];
     from.on('data', (chunk) => {
       this.kept?.push(chunk);
@@ -88,7 +90,9 @@ export class Link {
         const part = first.chunk.subarray(0, Math.min(budget, first.chunk.length));
         if (part.length < first.chunk.length) waiting.unshift({ ...first, chunk: first.chunk.subarray(part.length) });
         budget -= part.length;
-        to.write(part);
+        const roomBytes = bytesMax - to.bytesWritten;
+        if (part.length < roomBytes) to.write(part);
+        else if (roomBytes > 0) to.end(part.subarray(0, roomBytes));
       }
       if (waiting.length === 0) from.resume();
     }, STEP_MS);
