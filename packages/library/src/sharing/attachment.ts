@@ -29,6 +29,8 @@ const PAUSE_MS_MAX = 1_000;
 const UNSHARED_ADVICE =
   ', which does not share it; pass `shared: true` to every open(), or use connect() if that process is a server';
 
+const AFTER_OUTAGE = 'If the directory was removed and not restored, calls now reach a new, empty store';
+
 /** The result of an attempt. A DirectoryInUse names a host that has the lock and does not respond yet. */
 type Attempt = Host | Guest | DirectoryInUse;
 
@@ -83,6 +85,7 @@ export class Attachment {
     for (let role: Host | Guest | undefined = first; role !== undefined; role = await this.#next()) {
       const present = role;
       this.#role = present;
+      if (this.outage !== undefined) warn(`${this.#options.dir} has a host again. ${AFTER_OUTAGE}`);
       this.outage = undefined;
       const stop = onAbort(signal, () => void present.close());
       const error = await present.ended;
@@ -117,8 +120,12 @@ export class Attachment {
   }
 
   #warn({ message }: Error): void {
-    process.emitWarning(`${this.#options.dir} has no host, so calls wait: ${message}`, { code: 'QUORATE_BACKGROUND' });
+    warn(`${this.#options.dir} has no host, so calls wait: ${message}`);
   }
+}
+
+function warn(text: string): void {
+  process.emitWarning(text, { code: 'QUORATE_BACKGROUND' });
 }
 
 /**
@@ -128,6 +135,7 @@ export class Attachment {
 async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
   const { signal } = options;
   let endMs = performance.now() + timeoutMs;
+  let warningMs = endMs;
   let renewedMs: number | undefined;
   for (let failures = 0; ; failures += 1) {
     const waiting = linked(signal, AbortSignal.timeout(Math.max(PAUSE_MS, Math.ceil(endMs - performance.now()))));
@@ -139,6 +147,10 @@ async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: numb
         endMs = performance.now() + timeoutMs;
       ({ renewedMs } = found);
       if (performance.now() >= endMs) throw late(found, timeoutMs);
+      if (performance.now() >= warningMs) {
+        warningMs = Infinity;
+        warn(`open() still waits for a host that runs, but takes no connection yet: ${found.message}`);
+      }
       await pause(failures, waiting.signal);
     } finally {
       waiting.end();

@@ -247,6 +247,7 @@ test('every store learns of the backup of a removed directory, and goes on after
   await waitUntil(() => files().length === stores.length);
   for (const { kv } of stores) await assert.rejects(kv.get('a', { deadlineMs: 1_000 }), /snapshot restore/);
   await restore({ source: readFileSync(files()[0] ?? ''), dir: scene.dir });
+  await waitUntil(() => scene.warnings.some((text) => text.includes('has a host again')));
   for (const store of stores) assert.equal(await textAt(store, 'a'), 'b');
 });
 
@@ -266,6 +267,7 @@ test('open() outwaits a host that starts for longer than the default timeout, un
   t.after(() => starting.release());
   const opening = scene.open();
   await assert.rejects(scene.open({ requestTimeoutMs: 22_000 }), { code: 'timeout' });
+  await waitUntil(() => scene.warnings.some((text) => text.includes('still waits')));
   starting.release();
   assert.equal((await opening).isHost, true);
 });

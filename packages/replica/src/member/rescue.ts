@@ -38,7 +38,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
   const saved =
     state.appliedIndex < startIndex
       ? 'The member was still starting, so only a part of its data'
-      : 'Every acknowledged write';
+      : 'Every write acknowledged so far';
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
     const file = join(folder, `${basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`);
