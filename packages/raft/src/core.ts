@@ -90,6 +90,8 @@ export class Core {
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
   campaignOrdered = false;
+  /** The latest granted pre-vote that had to wait for a long write. */
+  waitingPreVote: { readonly writeId: number; readonly to: MemberId } | undefined;
   suspicion: LeaderSuspicion | undefined;
   /** The latest term whose leader is known not to use lease reads. */
   termWithoutLease = 0;

@@ -235,6 +235,7 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
   const free =
     core.vote === from || (core.vote === NO_MEMBER && core.leader === NO_MEMBER) || (preVote && term > core.term);
   const granted = free && core.log.isUpToDate(message.lastIndex, message.lastTerm);
+  if (granted && preVote && !reservePreVote(core, from)) return;
   // A granted pre-vote echoes the future term; a refusal has the present one, or members of
   // different terms would refuse each other for ever [B45].
   const response: VoteResponseMessage = {
@@ -249,4 +250,15 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
     core.vote = from;
   }
   core.sendAfterPersist(response);
+}
+
+/**
+ * Returns false if another member's grant already waits for a long sync. Both grants would leave at its end, so their receivers would
+ * campaign at the same moment, split the vote, and cause this member's next long sync.
+ */
+function reservePreVote(core: Core, from: MemberId): boolean {
+  const write = core.log.writes.oldest;
+  if (write === undefined || core.writingTicks <= core.options.heartbeatTicks) return true;
+  if (core.waitingPreVote?.writeId !== write.id) core.waitingPreVote = { writeId: write.id, to: from };
+  return core.waitingPreVote.to === from;
 }

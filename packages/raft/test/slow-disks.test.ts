@@ -155,3 +155,18 @@ test('a split vote does not wait a long timeout for an unreachable voter', () =>
   member.run((raft) => raft.step({ type: 'vote-response', from: 3, to: 2, term: raft.term, granted: false }));
   assert.deepEqual([member.raft.role, member.raft.core.electionTimeout], ['follower', ELECTION_TICKS]);
 });
+
+test('the end of a long sync does not start several campaigns at once', () => {
+  const { cluster } = new Disks(0, 0, 0, 0);
+  const member = cluster.member(3);
+  const request = { to: 3, lastIndex: 2, lastTerm: 2, transfer: false };
+  member.run((raft) => raft.step({ ...request, type: 'vote', from: 2, term: 3, transfer: true }));
+  cluster.take(3);
+  for (let left = ELECTION_TICKS / 2; left > 0; left--) member.run((raft) => raft.tick());
+  for (const from of [2, 4]) member.run((raft) => raft.step({ ...request, type: 'pre-vote', from, term: 4 }));
+  cluster.process(3);
+  assert.deepEqual(
+    cluster.network.filter(({ message }) => message.type === 'pre-vote-response').map(({ message }) => message.to),
+    [2],
+  );
+});
