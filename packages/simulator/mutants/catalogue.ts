@@ -12,6 +12,7 @@ import { roundTrips } from './recipes/round-trips.js';
 import { backups } from './recovery/backups.js';
 import { checks } from './recovery/checks.js';
 import { sessions } from './recovery/sessions.js';
+import { slowness } from './recovery/slowness.js';
 import { suspicion } from './recovery/suspicion.js';
 import { replication } from './replication.js';
 import { requests } from './requests.js';
@@ -38,6 +39,7 @@ export const mutants: readonly Mutant[] = [
   ...sessions,
   ...queues,
   ...roundTrips,
+  ...slowness,
 ].toSorted((a, b) => rank(a) - rank(b));
 
 export const withoutMutant: readonly Inexpressible[] = inexpressible;

@@ -269,6 +269,7 @@ export const snapshots: readonly Mutant[] = [
         'transfer.lastSentTick < resendTicks || this.#budgetBytes <= 0',
       ),
     ],
+    outOfReach: 'responses to heartbeats keep the transfer alive too',
     test: replicaTest('core/snapshots/snapshot-transfer'),
   },
   {

@@ -218,6 +218,14 @@ describe('a snapshot that is being sent', () => {
     pair.checkArrived();
   });
 
+  it('outlasts long waits for its own rate limit', () => {
+    const ticksPerChunk = 2 * GIVE_UP_TICKS;
+    const pair = new Pair(CHUNK_BYTES / ticksPerChunk);
+    pair.sender.start(RECEIVER, 3, pair.state.freeze());
+    pair.chunksDuring(2 * ticksPerChunk * chunksOf(pair.state));
+    pair.checkArrived();
+  });
+
   it('repeats no chunk after a loss of acknowledgements', () => {
     const pair = new Pair();
     pair.sender.start(RECEIVER, 3, pair.state.freeze());
