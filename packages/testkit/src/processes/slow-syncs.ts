@@ -42,6 +42,9 @@ ssize_t pwrite64(int fd, const void *bytes, size_t length, off_t offset) {
 ssize_t pwritev64(int fd, const struct iovec *parts, int count, off_t offset) {
   return written(fd, syscall(SYS_pwritev, fd, parts, count, offset, 0L));
 }
+// The versions of Node.js call these functions by different names.
+ssize_t pwrite(int, const void *, size_t, off_t) __attribute__((alias("pwrite64")));
+ssize_t pwritev(int, const struct iovec *, int, off_t) __attribute__((alias("pwritev64")));
 `;
 
 /** The `skip` option of a test that needs SlowSyncs. */
