@@ -139,7 +139,7 @@ async function lastingRows(t: TestContext, [name, [method, start]]: [string, (ty
 
 function section(title: string, rows: Rows): string {
   const lines = rows.map(lineOf);
-  return `\n## ${title}\n\n| | requests | entries | to the log | to the client |\n|---|--:|--:|--:|--:|\n${lines.join('')}`;
+  return `\n## ${title}\n\n| | requests | entries | copies logged | copies returned |\n|---|--:|--:|--:|--:|\n${lines.join('')}`;
 }
 
 test('calls, jobs and idle programs cost what the manual says', { timeout: 600_000 }, async (t) => {
