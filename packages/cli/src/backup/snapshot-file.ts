@@ -4,18 +4,17 @@
  * A file contains a member's state, padded with zeros to a multiple of 512 bytes. A SHA-256 checksum of the padded state follows.
  */
 
-import { createHash } from 'node:crypto';
 import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common/errors';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
-import { DIGEST_BYTES } from '@quorate/etcd-files/seal';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
 import { openEtcdBackup } from '@quorate/replica/backups';
 import { CliFailure, EXIT } from '../common/io.js';
+import { writeSteadily } from './steady-writer.js';
 
-/** Bytes per file read or write. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
+/** Bytes per file read. Large chunks mean fewer waits for the thread pool, which would dominate the time spent on small chunks. */
 const TRANSFER_BYTES = 1024 * 1024;
 
 /**
@@ -91,8 +90,8 @@ export async function saveStream(
   await requireFolder(folder);
   const temporary = path.join(folder, `.${path.basename(file)}.${process.pid}.part`);
   try {
-    await understood(file, writeDurably(pieces, temporary));
-    const summary = await understood(file, inspectSaved(temporary));
+    const summary = await understood(file, writeAndInspect(pieces, temporary));
+    requireDigest(file, summary);
     options.check(summary);
     await understood(file, rename(temporary, file));
     await syncFolder(folder);
@@ -102,8 +101,47 @@ export async function saveStream(
   }
 }
 
-async function inspectSaved(file: string): Promise<SnapshotSummary> {
-  if (!(await startsAsBolt(file))) return await inspectSnapshot(readFileStream(file));
+async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string): Promise<SnapshotSummary> {
+  // Let only the owner read the backup file, because it contains all of the store's data.
+  const handle = await open(file, 'wx', 0o600);
+  const written = writeSteadily(pieces, handle);
+  try {
+    const { value: first = new Uint8Array(0) } = await written.next();
+    if (!isBolt(first)) return await inspectStream(first, written);
+    // A database of etcd cannot be read in order, so its check waits for the whole file.
+    while ((await written.next()).done !== true);
+  } finally {
+    await written.return();
+    await handle.close();
+  }
+  return await inspectEtcdFile(file);
+}
+
+/** Rethrows a failure of the connection or the disk as it is. inspectSnapshot() would report a damaged backup. */
+async function inspectStream(first: Uint8Array, rest: AsyncIterable<Uint8Array>): Promise<SnapshotSummary> {
+  let failure: unknown;
+  async function* whole(): AsyncGenerator<Uint8Array> {
+    try {
+      yield first;
+      yield* rest;
+    } catch (error) {
+      failure = error;
+      throw error;
+    }
+  }
+  try {
+    return await inspectSnapshot(whole());
+  } catch (error) {
+    throw failure ?? error;
+  }
+}
+
+function requireDigest(name: string, { hasDigest }: SnapshotSummary): void {
+  if (hasDigest) return;
+  throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
+}
+
+async function inspectEtcdFile(file: string): Promise<SnapshotSummary> {
   const backup = await openEtcdBackup(file);
   try {
     return await inspectSnapshot(backup.pieces());
@@ -140,9 +178,7 @@ export async function passOn(
     }
   }
   const summary = await understood(name, inspectSnapshot(written()));
-  if (!summary.hasDigest) {
-    throw new CliFailure(EXIT.failed, `${name}: the SHA-256 at the end is missing: the backup is incomplete`);
-  }
+  requireDigest(name, summary);
   check(summary);
   if (last !== undefined) await understood(name, write(last));
   return summary;
@@ -167,42 +203,6 @@ function requireReplaceable(file: string, present: Stats | undefined, overwrite:
   if (present !== undefined && !overwrite) {
     throw new CliFailure(EXIT.failed, `${file} exists already; --overwrite replaces it`);
   }
-}
-
-async function writeDurably(pieces: AsyncIterable<Uint8Array>, file: string): Promise<void> {
-  const digest = createHash('sha256');
-  let tail: Buffer = Buffer.alloc(0);
-  // Let only the owner read the backup file, because it contains all of the store's data.
-  const handle = await open(file, 'wx', 0o600);
-  try {
-    for await (const piece of gathered(pieces)) {
-      await handle.writeFile(piece);
-      const unhashed = Buffer.concat([tail, piece]);
-      const end = Math.max(0, unhashed.length - DIGEST_BYTES);
-      digest.update(unhashed.subarray(0, end));
-      tail = unhashed.subarray(end);
-    }
-    if (tail.length < DIGEST_BYTES || !digest.digest().equals(tail)) {
-      throw new CliFailure(EXIT.failed, 'the received data does not match the SHA-256 at its end: nothing was saved');
-    }
-    await handle.sync();
-  } finally {
-    await handle.close();
-  }
-}
-
-/** Joins small pieces into pieces of about TRANSFER_BYTES. */
-async function* gathered(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Buffer> {
-  const waiting: Uint8Array[] = [];
-  let bytes = 0;
-  for await (const piece of pieces) {
-    waiting.push(piece);
-    bytes += piece.length;
-    if (bytes < TRANSFER_BYTES) continue;
-    yield Buffer.concat(waiting.splice(0));
-    bytes = 0;
-  }
-  if (bytes > 0) yield Buffer.concat(waiting);
 }
 
 /** Syncs the directory to make the file's directory entry durable. Some platforms neither support nor need this. */

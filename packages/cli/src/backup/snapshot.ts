@@ -71,7 +71,6 @@ async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress
     progress.set(done, done + remainingBytes);
     yield bytes;
   }
-  progress.begin({ label: 'checking the backup' });
 }
 
 /** A proxy at the endpoint may send the proof and the backup to different members, even of different clusters. */

@@ -1,11 +1,11 @@
 /** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has real members. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { pipeline } from 'node:stream';
+import { pipeline, Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
@@ -13,7 +13,7 @@ import { bestSurvivor } from '@quorate/server/common';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
-import { passOn } from '../../src/backup/snapshot-file.js';
+import { passOn, saveStream } from '../../src/backup/snapshot-file.js';
 import { backupWarning } from '../../src/cluster/survivor.js';
 
 const NO_LEADER: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'no leader' };
@@ -126,6 +126,30 @@ test('a backup that fails its check stays incomplete in a pipe, so that it canno
   const file = backupFile(t);
   writeFileSync(file, Buffer.concat(written));
   assert.equal((await plainQuorate(['snapshot', 'status', file])).code, 1);
+});
+
+test('a stream that is damaged, cut off or interrupted leaves no file', async (t) => {
+  const { address } = await runPlain(t);
+  const client = new Client({ endpoints: [address] });
+  t.after(() => client.close());
+  await client.kv.put('large', Buffer.alloc(600_000));
+  const pieces: Buffer[] = [];
+  for await (const piece of client.maintenance.snapshot()) pieces.push(piece);
+  const file = backupFile(t);
+  const save = (source: Iterable<Buffer>): Promise<unknown> =>
+    saveStream(Readable.from(source), file, { overwrite: false, check: () => {} });
+  await assert.rejects(save([]), /ends early/);
+  await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 at the end is missing|ends early/);
+  await assert.rejects(save(pieces.with(-1, Buffer.alloc(32))), /SHA-256 does not match/);
+  await assert.rejects(save(pieces.with(8, Buffer.alloc(32 * 1024, 1))), /block checksum/);
+  const lost = new Error('the connection is lost');
+  function* interrupted(): Generator<Buffer> {
+    yield* pieces;
+    throw lost;
+  }
+  await assert.rejects(save(interrupted()), (error) => error === lost);
+  assert.deepEqual(readdirSync(path.dirname(file)), []);
+  await save(pieces);
 });
 
 test('the survivor to keep has the highest last term, and then the longest log', () => {
