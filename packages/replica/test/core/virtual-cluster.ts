@@ -134,7 +134,7 @@ export class VirtualMember {
   readonly #ids: readonly number[];
   /** Options for the member's next start. */
   settings: Settings;
-  readonly #clock: Clock;
+  readonly clock: Clock;
   #disk: MemoryDisk;
   #endpoint: MemoryEndpoint | undefined;
   #life = 0;
@@ -164,7 +164,7 @@ export class VirtualMember {
     this.id = id;
     this.#ids = ids;
     this.settings = settings;
-    this.#clock = { nowMs: () => cluster.nowMs };
+    this.clock = { nowMs: () => cluster.nowMs };
     this.#disk = new MemoryDisk({ schedule: cluster.after, random: cluster.random.stream('disk') });
   }
 
@@ -222,7 +222,7 @@ export class VirtualMember {
     const about = { name: `n${this.id}`, peerAddress: '', clientAddress: '', segmentBytes: SEGMENT_BYTES };
     const booting = boot(
       { ...about, forceNewCluster: this.isForced, beginning: { kind: 'found' }, versions: this.settings.versions },
-      { disk: this.#disk, platform: nodePlatform, clock: this.#clock, random, trace: noTrace },
+      { disk: this.#disk, platform: nodePlatform, clock: this.clock, random, trace: noTrace },
     );
     walkBoot(
       booting,
@@ -311,7 +311,7 @@ export class VirtualMember {
     });
     this.#endpoint = endpoint;
     const seams = {
-      clock: this.#clock,
+      clock: this.clock,
       calendar: {
         dateMs: () => START_DATE_MS + cluster.nowMs + this.dateErrorMs,
         uptimeMs: () => cluster.nowMs + this.suspendedMs,

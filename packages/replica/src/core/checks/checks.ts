@@ -29,8 +29,10 @@ import type { ReadDone } from '../requests/reads.js';
 import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
 import { StateHash } from './state-hash.js';
 
-/** Milliseconds for each slice of hashing. A slice takes one to two, and has a turn of its own, so requests pass in between. */
-const SLICE_PERIOD_MS = 5;
+/** Share of a member's time for hashing. Each slice has a turn of its own, so requests pass in between. */
+const HASHING_SHARE = 0.4;
+/** Most milliseconds of a tick that one slice uses up, so that a check also ends on a slow or busy machine. */
+const SLICE_PERIOD_MS_MAX = 5;
 
 export interface ChecksOwner extends CoordinatorOwner {
   readonly trace: Tracer;
@@ -64,7 +66,8 @@ export class MemberChecks {
   readonly #coordinator: Coordinator;
   /** The testimony at the latest check entry that this process has applied. */
   #testimony: Testimony | undefined;
-  #slicesLeft = 0;
+  /** Milliseconds of this tick that no slice has used up. */
+  #leftMs = 0;
   #waiters: Waiter[] = [];
   #nextRequestTick = 0;
   #isStartCheckDue: boolean;
@@ -95,7 +98,7 @@ export class MemberChecks {
   }
 
   get hasSlice(): boolean {
-    return this.#slicesLeft > 0 && this.#hash?.isRunning === true;
+    return this.#leftMs > 0 && this.#hash?.isRunning === true;
   }
 
   get #hash(): StateHash | undefined {
@@ -146,7 +149,7 @@ export class MemberChecks {
 
   tick(nowTick: number): void {
     this.#nowTick = nowTick;
-    this.#slicesLeft = Math.ceil(this.#options.tickMs / SLICE_PERIOD_MS);
+    this.#leftMs = this.#options.tickMs;
     if (this.#isStartCheckDue) this.#requestStartCheck();
     if (this.#waiters.length > 0) this.#serveWaiters();
     this.#coordinator.tick(nowTick);
@@ -156,8 +159,11 @@ export class MemberChecks {
   turn(): void {
     const hash = this.#hash;
     if (hash === undefined || !this.hasSlice) return;
-    this.#slicesLeft -= 1;
+    const begunMs = this.#owner.clock.nowMs();
     hash.step(this.#options.limits?.snapshotSliceBytes ?? REPLICA_LIMITS.snapshotSliceBytes);
+    const periodMs = (this.#owner.clock.nowMs() - begunMs) / HASHING_SHARE;
+    // A clock that is too coarse to measure the slice must not make hashing free.
+    this.#leftMs -= periodMs > 0 ? Math.min(periodMs, SLICE_PERIOD_MS_MAX) : SLICE_PERIOD_MS_MAX;
     if (!hash.isRunning) this.#send(this.#owner.raft.leader, this.#responseFor(hash.index));
     else if (this.hasSlice) this.#owner.requestTurn();
   }

@@ -40,6 +40,28 @@ test('a member hashes one slice in a turn, of the state at the entry, while writ
   assert.ok(writes > 50, `the check took ${writes} writes`);
 });
 
+test('hashing takes a share of the time, so quick slices end a check sooner', (t) => {
+  let sliceMs = 0;
+  let hashedMs = 0;
+  const durationWith = (milliseconds: number): number => {
+    sliceMs = milliseconds;
+    const cluster = clusterOf(3, { limits: { snapshotSliceBytes: 256 } });
+    cluster.theLeader.execute(putOf('large', Buffer.alloc(50_000)));
+    cluster.catchUp();
+    for (const { clock } of cluster.members) clock.nowMs = () => cluster.nowMs + hashedMs;
+    const begunMs = cluster.nowMs;
+    assert.equal(check(cluster).result, 'equal');
+    return cluster.nowMs - begunMs;
+  };
+  const step = Reflect.get(StateHash.prototype, 'step');
+  t.mock.method(StateHash.prototype, 'step', function (this: StateHash, bytes: number) {
+    hashedMs += sliceMs;
+    step.call(this, bytes);
+  });
+  const [quick, usual, slow] = [durationWith(0.25), durationWith(2), durationWith(4)];
+  assert.ok(quick < usual / 2 && slow < 1.2 * usual, `${quick}, ${usual} and ${slow} ms`);
+});
+
 test('a member that is down makes the check not-checked, and the date of the last equal one stays', () => {
   const cluster = clusterOf(3);
   const { dateMs } = check(cluster);
