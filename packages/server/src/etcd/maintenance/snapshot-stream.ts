@@ -6,9 +6,9 @@
  */
 import { createHash } from 'node:crypto';
 import { paddingAfter } from '@quorate/etcd-files/seal';
-import { GRPC_CODES, type SnapshotRequest, type SnapshotResponse } from '@quorate/proto';
+import { GRPC_CODES, type SnapshotRequest, SnapshotResponse, Writer } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
-import type { CallContext, Duplex } from '../common/service.js';
+import { type CallContext, type Duplex, REFERENCED_BYTES_MIN } from '../common/service.js';
 
 const BLOB_BYTES = 32 * 1024;
 
@@ -19,6 +19,7 @@ export function streamSnapshot(
   version: string,
 ): void {
   const digest = createHash('sha256');
+  const writer = new Writer(undefined, REFERENCED_BYTES_MIN);
   let sentBytes = 0;
   let isOver = false;
   let next: NodeJS.Immediate | undefined;
@@ -27,7 +28,9 @@ export function streamSnapshot(
     digest.update(blob);
     // The number of remaining bytes is an estimate, because the snapshot's exact length is known only after it has been encoded.
     const remainingBytes = Math.max(BLOB_BYTES, snapshot.bytesEstimate - sentBytes);
-    blobs.send({ header: undefined, remainingBytes, blob, version });
+    // The message refers to the blob instead of copying it. A snapshot never changes a piece that it has returned.
+    SnapshotResponse.encodeInto(writer, { remainingBytes, blob, version });
+    blobs.sendEncoded(writer.takeParts());
   };
   // Send one chunk per event loop turn, so that a fast reader does not starve other clients.
   const sendChunk = (): void => {
@@ -46,8 +49,7 @@ export function streamSnapshot(
       end();
       return;
     }
-    // Send copies of the bytes. The chunk's memory belongs to the snapshot, and bytes that are queued for sending must not change.
-    for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.slice(from, from + BLOB_BYTES));
+    for (let from = 0; from < chunk.length; from += BLOB_BYTES) send(chunk.subarray(from, from + BLOB_BYTES));
     next = setImmediate(sendChunk);
   };
   const end = (): void => {
