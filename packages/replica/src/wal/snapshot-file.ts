@@ -20,6 +20,7 @@ import {
   blockLength,
   blockMatches,
   blockTotal,
+  dataChecksum,
 } from './format/blocks.js';
 import { WalError } from './format/errors.js';
 import {
@@ -212,6 +213,12 @@ export class SnapshotWriter {
   }
 }
 
+export interface VerifiedBlock {
+  readonly bytes: Uint8Array;
+  /** CRC-32 of `bytes` alone. */
+  readonly checksum: number;
+}
+
 /**
  * Yields a snapshot's verified blocks, then returns its metadata. Each block is valid only until the generator resumes. Do not trust the
  * data until the generator returns. Throws a WalError if the file is corrupt, has an unsupported format or belongs to another member.
@@ -221,7 +228,7 @@ export function* readSnapshot(
   platform: Platform,
   ids: DirectoryIds,
   snapshot: SnapshotFile,
-): Generator<Uint8Array, SnapshotMetadata> {
+): Generator<VerifiedBlock, SnapshotMetadata> {
   const { file } = snapshot;
   const window = new ReadWindow(disk, file);
   const headerBytes = snapshotHeaderBytes(file, window.bytes(0, SNAPSHOT_PREFIX_BYTES));
@@ -252,9 +259,10 @@ export function* readSnapshot(
       if (blockTotal(body) !== totalBytes) throw new WalError('corrupt', file, offset, 'blocks are missing');
       break;
     }
+    const checksum = dataChecksum(platform, blockStart, chain);
     chain = blockChain(blockStart);
     totalBytes += length;
-    yield body;
+    yield { bytes: body, checksum };
   }
   if (disk.size(file) !== offset) throw new WalError('corrupt', file, offset, 'bytes after the end');
   return metadata;

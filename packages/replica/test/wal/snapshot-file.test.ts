@@ -55,7 +55,7 @@ function read(world: World, file: SnapshotFile, ids = IDS): { metadata: Snapshot
   for (;;) {
     const step = reader.next();
     if (step.done === true) return { metadata: step.value, bytes: Buffer.concat(parts) };
-    parts.push(step.value);
+    parts.push(step.value.bytes);
   }
 }
 

@@ -61,9 +61,9 @@ export class StoreLoader<Store> {
     this.#laterBytes += laterBytes;
   }
 
-  /** Consumes the next chunk of the stream. The caller may reuse the array. Throws a StoreCodecError for invalid data. */
-  push(chunk: Uint8Array): void {
-    this.#reader.push(chunk);
+  /** Consumes the next chunk of the stream, as StateReader.push() does. Throws a StoreCodecError for invalid data. */
+  push(chunk: Uint8Array, checksum?: number): void {
+    this.#reader.push(chunk, checksum);
   }
 
   /** Throws a StoreCodecError unless the whole stream has been pushed. */

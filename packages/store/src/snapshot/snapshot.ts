@@ -21,10 +21,11 @@
  * The encoding is canonical: equal states give equal bytes. Every number has only one encoding, and compacted versions are left out even
  * if the sweep has not freed them yet. A lease's keys are not written, because each key's newest version names its lease.
  *
- * A chunk may end after any key or version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
+ * A chunk may end after any version. This bounds the work per chunk, even with long histories, large values or many compacted keys.
  */
 
 import { view } from '@quorate/common/byte-reader';
+import { withoutSeed } from '@quorate/common/checksums';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU32, writeVarint } from '@quorate/common/integers';
 import { ByteWriter } from '../bytes/bytes.js';
 import { encodeAuthState } from '../codec/auth.js';
@@ -106,10 +107,11 @@ class EntryStream {
   nextItemBytesMax(): number {
     const { versions } = this.#state;
     const version = this.#version;
-    if (this.#isAtKey) return VARINT_BYTES_MAX + versions.keys.length(versions.keyHandle(version));
     if (version === NO_VERSION) return 0;
     this.#record.read(version);
-    return VERSION_BYTES_MAX + this.#record.recordBytes;
+    // A key and its newest version are one item, as for StateReader, which must copy a chunk that begins within an item.
+    const keyBytes = this.#isAtKey ? VARINT_BYTES_MAX + versions.keys.length(versions.keyHandle(version)) : 0;
+    return keyBytes + VERSION_BYTES_MAX + this.#record.recordBytes;
   }
 
   /** Writes items starting at `offset` until the buffer is full or the work budget runs out. Returns the offset after the last item. */
@@ -120,7 +122,11 @@ class EntryStream {
       if (version === NO_VERSION) {
         this.#search();
       } else if (position + this.nextItemBytesMax() <= into.length) {
-        position = this.#writeItem(into, position, version);
+        if (this.#isAtKey) {
+          position = this.#writeKey(into, position, version);
+          steps++;
+        }
+        position = this.#writeVersion(into, position, version);
       } else {
         break;
       }
@@ -128,14 +134,16 @@ class EntryStream {
     return position;
   }
 
-  #writeItem(into: Uint8Array, offset: number, version: Version): number {
+  #writeKey(into: Uint8Array, offset: number, version: Version): number {
+    const { versions } = this.#state;
+    this.#isAtKey = false;
+    const key = versions.keyHandle(version);
+    const position = writeVarint(into, offset, versions.keys.length(key));
+    return position + versions.keys.copy(key, into, position);
+  }
+
+  #writeVersion(into: Uint8Array, offset: number, version: Version): number {
     const { versions, compactRevision } = this.#state;
-    if (this.#isAtKey) {
-      this.#isAtKey = false;
-      const key = versions.keyHandle(version);
-      const position = writeVarint(into, offset, versions.keys.length(key));
-      return position + versions.keys.copy(key, into, position);
-    }
     const next = versions.visibleBelow(version, compactRevision);
     const more = next === NO_VERSION ? 0 : RECORD_MORE;
     // There is no need to read the version's record here: nextItemBytesMax() has just loaded it into #record.
@@ -265,6 +273,8 @@ export class SnapshotChunks {
   #largeOffset = 0;
   #phase: 'header' | 'leases' | 'entries' | 'done' = 'header';
   #checksum = 0;
+  /** CRC-32 of the last chunk alone, or undefined if that is not known without another pass. */
+  lastChecksum: number | undefined;
 
   constructor(platform: Platform, state: SnapshotState) {
     this.#platform = platform;
@@ -286,6 +296,7 @@ export class SnapshotChunks {
    */
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined {
     if (!(Number.isSafeInteger(maxBytes) && maxBytes > 0)) throw new Error(`a chunk of ${maxBytes} bytes`);
+    this.lastChecksum = undefined;
     for (;;) {
       if (this.#large !== undefined) return this.#nextOfLarge(this.#large, maxBytes);
       switch (this.#phase) {
@@ -336,7 +347,10 @@ export class SnapshotChunks {
       return undefined;
     }
     const chunk = view(into ?? this.#platform.allocate(maxBytes), 0, maxBytes);
-    return this.#summed(view(chunk, 0, this.#entries.fill(chunk, 0)));
+    const seed = this.#checksum;
+    const filled = this.#summed(view(chunk, 0, this.#entries.fill(chunk, 0)));
+    this.lastChecksum = withoutSeed(this.#checksum, seed, filled.length);
+    return filled;
   }
 
   #summed(bytes: Uint8Array): Uint8Array {

@@ -6,7 +6,8 @@
  */
 
 import { view } from '@quorate/common/byte-reader';
-import { readU32, readVarint, varintBytes } from '@quorate/common/integers';
+import { CRC_RESIDUE, withSeed } from '@quorate/common/checksums';
+import { readVarint, varintBytes } from '@quorate/common/integers';
 import type { LoadedPermissions } from '../auth/permissions.js';
 import { FieldReader, StoreCodecError, StoreTruncatedError, StoreVersionError } from '../bytes/bytes.js';
 import { readPermissions } from '../codec/auth.js';
@@ -106,6 +107,7 @@ export class StateReader {
   #newerOrder = 0;
   #entries = 0;
   #live = 0;
+  /** CRC-32 of all bytes that have arrived. */
   #checksum = 0;
   /**
    * Buffer for a snapshot item that has only partly arrived. `#restEnd` is the number of bytes buffered so far. Parsing resumes when
@@ -125,8 +127,13 @@ export class StateReader {
     return this.#expected === 'nothing';
   }
 
-  /** Takes the next bytes of the stream. The caller may reuse the array. */
-  push(chunk: Uint8Array): void {
+  /** Takes the next bytes of the stream. The caller may reuse the array. A caller that knows the chunk's CRC-32 saves a pass over it. */
+  push(chunk: Uint8Array, checksum?: number): void {
+    if (chunk.length === 0) return;
+    this.#checksum =
+      checksum === undefined
+        ? this.#platform.crc32(chunk, this.#checksum)
+        : withSeed(checksum, this.#checksum, chunk.length);
     if (this.#restEnd === 0) {
       this.#keepRest(chunk, this.#parse(chunk, chunk.length));
       return;
@@ -167,13 +174,8 @@ export class StateReader {
   #parse(bytes: Uint8Array, end: number): number {
     const reader = new FieldReader(this.#platform, bytes, 0, end);
     let parsed = 0;
-    let summed = 0;
     try {
       while (parsed < end) {
-        if (this.#expected === 'key' && bytes[parsed] === 0) {
-          this.#checksum = this.#platform.crc32(view(bytes, summed, parsed), this.#checksum);
-          summed = parsed;
-        }
         const plain = this.#expected === 'key' ? this.#plainEntry(bytes, parsed, end) : -1;
         if (plain >= 0) {
           parsed = plain;
@@ -181,7 +183,7 @@ export class StateReader {
         }
         this.#updateKey(bytes);
         reader.position = parsed;
-        this.#item(reader);
+        this.#item(reader, end);
         parsed = reader.position;
       }
     } catch (error) {
@@ -189,7 +191,6 @@ export class StateReader {
       this.#neededBytes = end - parsed + error.missingBytes;
     }
     this.#updateKey(bytes);
-    this.#checksum = this.#platform.crc32(view(bytes, summed, parsed), this.#checksum);
     this.#sink.flush();
     return parsed;
   }
@@ -213,7 +214,7 @@ export class StateReader {
   }
 
   /** Parses one item. If the item is incomplete, throws a StoreTruncatedError without changing any state. */
-  #item(reader: FieldReader): void {
+  #item(reader: FieldReader, end: number): void {
     switch (this.#expected) {
       case 'header':
         this.#header(reader);
@@ -223,7 +224,7 @@ export class StateReader {
         break;
       case 'key':
         if (reader.source[reader.position] === 0) {
-          this.#trailer(reader);
+          this.#trailer(reader, end);
         } else {
           this.#entry(reader);
         }
@@ -363,16 +364,15 @@ export class StateReader {
     return valueEnd;
   }
 
-  #trailer(reader: FieldReader): void {
+  #trailer(reader: FieldReader, end: number): void {
     const start = reader.position;
     reader.byte();
     const entries = reader.varint();
     const live = reader.varint();
-    const sumEnd = reader.position;
     reader.need(CRC_BYTES);
-    const checksum = readU32(reader.source, sumEnd);
-    reader.position = sumEnd + CRC_BYTES;
-    if (checksum !== this.#platform.crc32(view(reader.source, start, sumEnd), this.#checksum)) {
+    reader.position += CRC_BYTES;
+    if (reader.position < end) throw new StoreCodecError('bytes after the end of the snapshot');
+    if (this.#checksum !== CRC_RESIDUE) {
       throw new StoreCodecError('the checksum of the snapshot is wrong');
     }
     if (entries !== this.#entries || live !== this.#live) {

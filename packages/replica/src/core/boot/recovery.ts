@@ -96,7 +96,7 @@ function* loadSnapshot(
       while (loader.prepare()) yield;
       return loader.finish(step.value);
     }
-    loader.push(step.value);
+    loader.push(step.value.bytes, step.value.checksum);
     yield;
   }
 }

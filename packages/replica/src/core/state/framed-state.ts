@@ -6,7 +6,7 @@ import { SnapshotFramer } from '../../wal/format/snapshot-stream.js';
 import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
 import type { FrozenState, StateChunks } from './state-machine.js';
 
-/** Writes a state in some format of backups. Each step must do a bounded amount of work. */
+/** Writes a state in some format of backups. Each step must do a bounded amount of work, and leave earlier pieces unchanged. */
 export type StateEncoder = (ids: DirectoryIds, state: FrozenState) => Iterator<Uint8Array, void>;
 
 /** Each step does a bounded amount of work, so a piece may be empty. */
@@ -18,8 +18,9 @@ export function* framedState(
 ): Generator<Uint8Array, void> {
   const framer = new SnapshotFramer(platform, ids, metadata);
   yield framer.header;
-  for (let chunk = source.next(SNAPSHOT_SLICE_BYTES); chunk !== undefined; chunk = source.next(SNAPSHOT_SLICE_BYTES)) {
-    const blocks = framer.blocks(chunk);
+  const slice = platform.allocate(SNAPSHOT_SLICE_BYTES);
+  for (let chunk = source.next(slice.length, slice); chunk !== undefined; chunk = source.next(slice.length, slice)) {
+    const blocks = framer.blocks(chunk, source.lastChecksum?.());
     const piece = platform.allocate(blocks.reduce((sum, block) => sum + block.length, 0));
     let end = 0;
     for (const block of blocks) {

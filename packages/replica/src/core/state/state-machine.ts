@@ -226,6 +226,8 @@ export class StateMachine {
 /** See SnapshotChunks.next(). */
 export interface StateChunks {
   next(maxBytes: number, into?: Uint8Array): Uint8Array | undefined;
+  /** See SnapshotChunks.lastChecksum. */
+  lastChecksum?(): number | undefined;
 }
 
 /** A point-in-time view of the state. It can be serialised incrementally, any number of times, until it is released. */
@@ -254,6 +256,7 @@ export class FrozenState {
         headOffset += slice.length;
         return slice;
       },
+      lastChecksum: () => body.lastChecksum,
     };
   }
 
@@ -292,8 +295,9 @@ export class StateMachineLoader {
     this.#store.expect(bytes, laterBytes);
   }
 
-  push(chunk: Uint8Array): void {
-    this.#stream.push(chunk);
+  /** See StateReader.push(). */
+  push(chunk: Uint8Array, checksum?: number): void {
+    this.#stream.push(chunk, checksum);
   }
 
   /** Throws unless the whole stream has been pushed. */

@@ -17,18 +17,18 @@ export function encodeHead(directory: Uint8Array): Uint8Array {
 
 /** Splits a serialised state, arriving in chunks of any size, into the member directory and the store's data. */
 export class StateStream {
-  readonly #store: { push(chunk: Uint8Array): void };
+  readonly #store: { push(chunk: Uint8Array, checksum?: number): void };
   #head = new Uint8Array(0);
   #directory: Directory | undefined;
 
   /** `store` receives the serialised store: the rest of the stream after the member directory (the members' names and addresses). */
-  constructor(store: { push(chunk: Uint8Array): void }) {
+  constructor(store: { push(chunk: Uint8Array, checksum?: number): void }) {
     this.#store = store;
   }
 
-  push(chunk: Uint8Array): void {
+  push(chunk: Uint8Array, checksum?: number): void {
     if (this.#directory !== undefined) {
-      this.#store.push(chunk);
+      this.#store.push(chunk, checksum);
       return;
     }
     const head = new Uint8Array(this.#head.length + chunk.length);

@@ -24,7 +24,9 @@ export class SavedStateReader {
   constructor(sink: StateSink) {
     this.#store = new StateReader(nodePlatform, sink);
     this.#stream = new StateStream(this.#store);
-    this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block) => this.#stream.push(block));
+    this.#unframer = new SnapshotUnframer(nodePlatform, 'the snapshot', (block, checksum) =>
+      this.#stream.push(block, checksum),
+    );
   }
 
   /** The snapshot's header; undefined until it has been read. */

@@ -8,6 +8,7 @@
  * A block of length 0 ends the sequence. This end block also stores the sum of all block lengths as a u64, to detect missing blocks.
  */
 
+import { withoutSeed, withSeed } from '@quorate/common/checksums';
 import { readU32, readU64, writeU32, writeU64 } from '@quorate/common/integers';
 import type { Platform } from '../../seams/index.js';
 
@@ -17,16 +18,32 @@ export const BLOCK_BYTES_MAX: number = 1024 * 1024;
 
 const lengthScratch = new Uint8Array(4);
 
-function checksumOf(platform: Platform, length: number, bytes: Uint8Array, chain: number): number {
+function seedOf(platform: Platform, length: number, chain: number): number {
   writeU32(lengthScratch, 0, length);
-  return platform.crc32(bytes, platform.crc32(lengthScratch, chain));
+  return platform.crc32(lengthScratch, chain);
 }
 
-export function blockHeader(platform: Platform, bytes: Uint8Array, chain: number): Uint8Array {
+function checksumOf(platform: Platform, length: number, bytes: Uint8Array, chain: number): number {
+  return platform.crc32(bytes, seedOf(platform, length, chain));
+}
+
+/** `checksum` is the CRC-32 of `bytes` alone. */
+export function blockHeader(
+  platform: Platform,
+  bytes: Uint8Array,
+  chain: number,
+  checksum: number = platform.crc32(bytes, 0),
+): Uint8Array {
   const header = new Uint8Array(BLOCK_HEADER_BYTES);
   writeU32(header, 0, bytes.length);
-  writeU32(header, 4, checksumOf(platform, bytes.length, bytes, chain));
+  writeU32(header, 4, withSeed(checksum, seedOf(platform, bytes.length, chain), bytes.length));
   return header;
+}
+
+/** Returns the CRC-32 of a block's data alone. blockMatches() must have accepted the block. */
+export function dataChecksum(platform: Platform, header: Uint8Array, chain: number): number {
+  const length = blockLength(header);
+  return withoutSeed(blockChain(header), seedOf(platform, length, chain), length);
 }
 
 export function blockEnd(platform: Platform, totalBytes: number, chain: number): Uint8Array {

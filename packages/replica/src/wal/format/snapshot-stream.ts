@@ -16,6 +16,7 @@ import {
   blockLength,
   blockMatches,
   blockTotal,
+  dataChecksum,
 } from './blocks.js';
 import { WalError } from './errors.js';
 import {
@@ -43,12 +44,17 @@ export class SnapshotFramer {
     this.#chain = platform.crc32(this.header, 0);
   }
 
-  /** Encodes the next chunk of state as checksummed blocks. The result contains views into `chunk`. */
-  blocks(chunk: Uint8Array): Uint8Array[] {
+  /** Encodes the next chunk of state as checksummed blocks. The result contains views into `chunk`. `checksum` is its CRC-32, if known. */
+  blocks(chunk: Uint8Array, checksum?: number): Uint8Array[] {
     const framed: Uint8Array[] = [];
     for (let from = 0; from < chunk.length; from += BLOCK_BYTES_MAX) {
       const block = chunk.subarray(from, Math.min(from + BLOCK_BYTES_MAX, chunk.length));
-      const header = blockHeader(this.#platform, block, this.#chain);
+      const header = blockHeader(
+        this.#platform,
+        block,
+        this.#chain,
+        block.length === chunk.length ? checksum : undefined,
+      );
       this.#chain = blockChain(header);
       framed.push(header, block);
     }
@@ -71,7 +77,7 @@ export class SnapshotFramer {
 export class SnapshotUnframer {
   readonly #platform: Platform;
   readonly #name: string;
-  readonly #take: (block: Uint8Array) => void;
+  readonly #take: (block: Uint8Array, checksum: number) => void;
   /** The function that parses the next part of the stream. That part is #wantedBytes long. */
   #read: (part: Uint8Array) => void = (part) => this.#readPrefix(part);
   #wantedBytes: number = SNAPSHOT_PREFIX_BYTES;
@@ -86,9 +92,10 @@ export class SnapshotUnframer {
   #isOver = false;
 
   /**
-   * The callback receives each block of the state, and must copy any bytes that it keeps. Do not trust the data until finish() succeeds.
+   * The callback receives each block of the state with its CRC-32, and must copy any bytes that it keeps. Do not trust the data until
+   * finish() succeeds.
    */
-  constructor(platform: Platform, name: string, take: (block: Uint8Array) => void) {
+  constructor(platform: Platform, name: string, take: (block: Uint8Array, checksum: number) => void) {
     this.#platform = platform;
     this.#name = name;
     this.#take = take;
@@ -173,10 +180,11 @@ export class SnapshotUnframer {
       this.#isOver = true;
       return;
     }
+    const checksum = dataChecksum(this.#platform, header, this.#chain);
     this.#chain = blockChain(header);
     this.#totalBytes += body.length;
     this.#expect(BLOCK_HEADER_BYTES, this.#readBlockHeader);
-    this.#take(body);
+    this.#take(body, checksum);
   }
 
   #corrupt(detail: string): WalError {
