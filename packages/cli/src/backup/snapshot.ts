@@ -5,6 +5,7 @@ import type { SnapshotPiece } from '@quorate/client';
 import { isBolt } from '@quorate/etcd-files/bolt-format';
 import type { SnapshotSummary } from '@quorate/replica';
 import { memberIdText, printable } from '@quorate/server/common';
+import { letSmallHeapGrow } from '@quorate/server/runtime/heap-growth';
 import { askStatus } from '../cluster/status.js';
 import { backupWarning } from '../cluster/survivor.js';
 import { CliFailure, type CliIo, EXIT, table } from '../common/io.js';
@@ -29,6 +30,8 @@ export interface SaveOptions extends SourceOptions {
 
 export async function snapshotSave(io: CliIo, file: string, options: SaveOptions): Promise<void> {
   const { timeoutMs, overwrite, json, stale } = options;
+  // The received buffers would otherwise cause a full garbage collection every few megabytes.
+  letSmallHeapGrow();
   const { address, client, reach, proofs } = await chooseSource(options);
   const check = (summary: SnapshotSummary): void => {
     const [problem] = proofs.flatMap((proof) => mismatch(summary, proof) ?? []);
