@@ -248,8 +248,12 @@ export class Tree {
       children = node.children;
     }
     this.#depth = depth;
+    // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison finds their place.
+    const isAtEnd = node === this.#leaf && this.#index === node.versions.length - 1;
     this.#leaf = node;
-    const index = this.#versions.searchLeaf(node.versions, key);
+    const index = isAtEnd
+      ? this.#versions.search(node.versions, key, this.#index)
+      : this.#versions.searchLeaf(node.versions, key);
     this.#index = index < 0 ? ~index : index;
     return index < 0 ? NO_VERSION : (node.versions[index] as Version);
   }
