@@ -4,13 +4,25 @@ import { matches } from './files.js';
 /** The slow tests of code that depends on the version of Node.js. CI runs them on each supported version. */
 export const NODE_INTERNALS = [
   // These tests cover TLS, the handles of sockets, and the buffer pool.
-  ...['tls', 'certificate', 'secure-', 'replica/test/adapters/', 'server/test/listen/', 'client/test/http2.'],
+  'tls',
+  'certificate',
+  'secure-',
+  'replica/test/adapters/',
+  'server/test/listen/',
+  'client/test/http2.',
   // These tests cover AsyncLocalStorage and diagnostics channels.
-  ...['api/test/contract.members.', 'api/test/tracing.'],
+  'api/test/contract.members.',
+  'api/test/tracing.',
   // These tests cover V8's flags, its heap statistics, and worker threads.
-  ...['little-memory', 'server/test/etcd/metrics.', 'test/users/'],
+  'little-memory',
+  'server/test/etcd/metrics.',
+  'test/users/',
   // These tests cover the loading of modules, and the streams and compression of files.
-  ...['package/installed.', 'cli/test/program', 'serve/dev', 'snapshot-command.', 'releases/released-files.'],
+  'package/installed.',
+  'cli/test/program',
+  'serve/dev',
+  'snapshot-command.',
+  'releases/released-files.',
 ];
 
 /** The files that CI runs on macOS and Windows. They need no shell, no /proc and no handler of a signal. */

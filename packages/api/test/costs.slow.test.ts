@@ -103,7 +103,10 @@ async function jobRows(t: TestContext): Promise<Rows> {
         running.pop()?.();
         while ((await claims.next()).value?.events.length === 0);
       });
-    if (rows.length === 1) rows.push(await lowest('`add()`, and a worker starts the job', () => start().finally(end)));
+    if (rows.length === 1)
+      rows.push(
+        await lowest('`add()`, and a worker starts the job', () => start().then((cost) => end().then(() => cost))),
+      );
     rows.push(await lowest(name, () => start().then(end)));
     stop.abort();
     await working;

@@ -6,6 +6,7 @@ import { type GrantedLease, LeaseKeeper } from '@quorate/api';
 import { type MovableClock, testStore } from '@quorate/replica/test-store';
 
 const TTL_SECONDS = 30;
+const grant = (ttlSeconds: number) => Promise.resolve({ id: 1n, ttlSeconds });
 
 interface Kept {
   readonly clock: MovableClock;
@@ -18,7 +19,7 @@ async function kept(renew: () => Promise<number> = () => Promise.resolve(TTL_SEC
   const { clock, leases } = testStore();
   const renewals: number[] = [];
   const keeper = new LeaseKeeper(clock, {
-    grant: (ttlSeconds) => Promise.resolve({ id: 1n, ttlSeconds }),
+    grant,
     revoke: (id) => leases.revoke(id),
     timeToLive: (id) => leases.timeToLive(id),
     list: () => leases.list(),
@@ -55,7 +56,6 @@ test('renewals resume on their schedule, unless one is already due', async () =>
 for (const isElsewhere of [true, false]) {
   test(`a sleep of the machine ends a lease only if its store is elsewhere: ${isElsewhere}`, async () => {
     const { clock, leases } = testStore();
-    const grant = (ttlSeconds: number) => Promise.resolve({ id: 1n, ttlSeconds });
     const keeper = new LeaseKeeper(
       clock,
       Object.assign(Object.create(leases), { grant, isElsewhere: () => isElsewhere }),

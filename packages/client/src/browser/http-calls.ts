@@ -234,7 +234,10 @@ export class HttpCalls {
 /** Yields the text of a response as it arrives. React Native's fetch() has no `body`. */
 async function* piecesOf(response: Response, isQuestion: boolean): AsyncGenerator<string, void, undefined> {
   const reader = response.body?.getReader();
-  if (reader === undefined) return yield await overNetwork(response.text(), isQuestion, response.url);
+  if (reader === undefined) {
+    yield await overNetwork(response.text(), isQuestion, response.url);
+    return;
+  }
   for (const decoder = new TextDecoder(); ; ) {
     const { value, done } = await overNetwork(reader.read(), isQuestion, response.url);
     if (done) return;
