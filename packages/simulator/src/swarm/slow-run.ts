@@ -189,7 +189,7 @@ class SlowRun {
   get #leader(): SimulatedMember {
     const { leader } = this.#world;
     require(leader !== undefined, 'slow progress', () => 'the leader has stepped down');
-    return leader as SimulatedMember;
+    return leader;
   }
 
   get #term(): number {
