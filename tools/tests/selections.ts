@@ -6,22 +6,21 @@ export const NODE_INTERNALS = [
   // These tests cover TLS, the handles of sockets, and the buffer pool.
   'tls',
   'certificate',
-  'secure-',
+  'secure-cluster.',
   'replica/test/adapters/',
   'server/test/listen/',
   'client/test/http2.',
   // These tests cover AsyncLocalStorage and diagnostics channels.
   'api/test/contract.members.',
   'api/test/tracing.',
-  // These tests cover V8's flags, its heap statistics, and worker threads.
-  'little-memory',
+  // These tests cover V8's heap statistics, and worker threads.
   'server/test/etcd/metrics.',
   'test/users/',
   // These tests cover the loading of modules, and the streams and compression of files.
-  'package/installed.',
+  'package/first-day.',
   'cli/test/program',
   'serve/dev',
-  'snapshot-command.',
+  'backup/backups.',
   'releases/released-files.',
 ];
 
