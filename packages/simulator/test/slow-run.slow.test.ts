@@ -7,7 +7,7 @@ const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['TEST_RUNS'] ?? 6);
 const TIMELINE_LINES = 400;
 const TITLES: Readonly<Record<SlowKind, string>> = {
-  'equal disks': 'members with equally slow disks serve, keep their leader, and replace a dead one',
+  'equal disks': '[C6] members with equally slow disks serve, keep their leader, and replace a dead one',
   'mixed disks': 'members with slow and fast disks find a leader that stays',
   log: 'the log crosses a narrow link once',
   snapshot: 'a snapshot crosses a narrow link once',

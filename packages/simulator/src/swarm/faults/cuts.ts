@@ -7,11 +7,11 @@ import type { World } from '../../world/world.js';
 import { giveSigns } from './signs.js';
 
 /** A directed link between two members, identified by name. */
-export type Link = `${string}>${string}`;
+export type CutLink = `${string}>${string}`;
 
 export class Cuts {
   readonly #world: World;
-  readonly #links = new Set<Link>();
+  readonly #links = new Set<CutLink>();
 
   constructor(world: World) {
     this.#world = world;
@@ -20,14 +20,14 @@ export class Cuts {
     };
   }
 
-  add(links: readonly Link[]): void {
+  add(links: readonly CutLink[]): void {
     for (const link of links) this.#links.add(link);
     this.#apply();
     if (this.#world.signs.chance(this.#world.scenario.falseSignChance ?? 0)) this.#reject(links);
   }
 
   /** Makes the cut links refuse connections, so that followers take their leader for dead. */
-  #reject(links: readonly Link[]): void {
+  #reject(links: readonly CutLink[]): void {
     const { leader, members } = this.#world;
     if (leader === undefined) return;
     for (const member of members) {
@@ -36,7 +36,7 @@ export class Cuts {
     }
   }
 
-  remove(links: readonly Link[]): void {
+  remove(links: readonly CutLink[]): void {
     for (const link of links) this.#links.delete(link);
     this.#apply();
   }
@@ -57,11 +57,11 @@ export class Cuts {
   }
 }
 
-export function linkOf(from: SimulatedMember, to: SimulatedMember): Link {
+export function linkOf(from: SimulatedMember, to: SimulatedMember): CutLink {
   return `${from.name}>${to.name}`;
 }
 
 /** Returns all links between the two groups, in both directions. */
-export function linksBetween(these: readonly SimulatedMember[], those: readonly SimulatedMember[]): Link[] {
+export function linksBetween(these: readonly SimulatedMember[], those: readonly SimulatedMember[]): CutLink[] {
   return these.flatMap((a) => those.filter((b) => a !== b).flatMap((b) => [linkOf(a, b), linkOf(b, a)]));
 }

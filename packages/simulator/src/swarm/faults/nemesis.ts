@@ -3,7 +3,7 @@ import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import { FAULT_NAMES, type FaultName } from '../../world/scenario.js';
 import type { World } from '../../world/world.js';
-import { Cuts, type Link, linkOf, linksBetween } from './cuts.js';
+import { type CutLink, Cuts, linkOf, linksBetween } from './cuts.js';
 import { Director } from './director.js';
 import { MEMBERS_MAX, MembershipFaults } from './membership.js';
 import { signalEnd } from './signs.js';
@@ -250,7 +250,7 @@ export class Nemesis {
       member,
       side: lonely === undefined ? this.#random.integer(2) : Number(member === lonely),
     }));
-    const added: Link[] = [];
+    const added: CutLink[] = [];
     for (const a of sides) {
       for (const b of sides) {
         if (a.side !== b.side) added.push(linkOf(a.member, b.member));

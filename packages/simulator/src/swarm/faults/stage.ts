@@ -4,7 +4,7 @@ import type { SimulatedMember } from '../../world/member.js';
 import type { Stream } from '../../world/random.js';
 import type { CrashKind } from '../../world/resident.js';
 import type { World } from '../../world/world.js';
-import { type Cuts, type Link, linksBetween } from './cuts.js';
+import { type CutLink, type Cuts, linksBetween } from './cuts.js';
 import type { MembershipFaults } from './membership.js';
 
 /** A scripted sequence of faults, written as a generator. Each `yield` waits for half a tick on average. */
@@ -100,12 +100,12 @@ export class Stage {
 
   // ---- actions -----------------------------------------------------------------------------------------------------
 
-  cut(links: readonly Link[]): void {
+  cut(links: readonly CutLink[]): void {
     this.cuts.add(links);
     this.undoLater(() => this.cuts.remove(links));
   }
 
-  uncut(links: readonly Link[]): void {
+  uncut(links: readonly CutLink[]): void {
     this.cuts.remove(links);
   }
 
