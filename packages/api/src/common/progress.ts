@@ -22,11 +22,14 @@ export function onProgressOf(options: {
   return options.deadlineMs === undefined ? options[ON_PROGRESS] : undefined;
 }
 
-/** Calls the listener only when an attempt gets further than all before it. A proxy may end every attempt at the same point. */
+/** Number of retries in which every byte is progress, so that a long read outlasts a restart of its member. */
+const FREE_RETRIES = 2;
+
+/** Calls the listener for progress. A later retry must get further than all before it, because a proxy may end each at the same point. */
 export function whenFurther(listener: OnProgress): OnProgress {
-  let mostBytes = 0;
+  let [mostBytes, retries] = [0, 0];
   return (bytes) => {
-    if (bytes <= mostBytes) return;
+    if (bytes <= mostBytes && ++retries > FREE_RETRIES) return;
     mostBytes = bytes;
     listener(bytes);
   };

@@ -1,0 +1,10 @@
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { whenFurther } from '@quorate/api/common/progress';
+
+test('the bytes of three attempts are progress, and then only a new record', () => {
+  const seen: number[] = [];
+  const onProgress = whenFurther((bytes) => seen.push(bytes));
+  for (const bytes of [1, 9, 1, 5, 1, 5, 1, 5, 1, 6]) onProgress(bytes);
+  assert.deepEqual(seen, [1, 9, 1, 5, 1, 5, 6]);
+});
