@@ -12,6 +12,17 @@ export const membership: readonly Mutant[] = [
     outOfReach: 'the simulator allows a write to end with an unknown outcome while a member stops',
   },
   {
+    bug: 'own',
+    name: 'campaigns-while-leaving',
+    planted: 'departure: a former leader campaigns while it waits for its voters',
+    kind: 'liveness',
+    edits: [
+      inReplica('core/members/departure', 'campaignDelayTicks = Number.POSITIVE_INFINITY', 'campaignDelayTicks = 0'),
+    ],
+    test: replicaTest('core/members/departure'),
+    outOfReach: 'the simulator does not count the terms of a handover',
+  },
+  {
     bug: 'B11',
     name: 'changes-do-not-wait',
     planted:

@@ -108,6 +108,8 @@ export class Departure {
   /** Followers do not talk to each other, so this member asks. Every release refuses a pre-vote for an old term with its own term. */
   #awaitVoters(nowTick: number): void {
     const [owner, term] = [this.#owner, this.#ledTerm];
+    // The wait may outlast an election timeout, and a campaign of this member would depose a successor that is still syncing its vote.
+    owner.raft.core.campaignDelayTicks = Number.POSITIVE_INFINITY;
     const unaware = this.#others().filter((id) => (this.#terms.get(id) ?? 0) <= term && !owner.isUnreachable(id));
     if (unaware.length === 0) return;
     this.#ledUntilTick = nowTick;

@@ -72,6 +72,16 @@ describe('a departure', () => {
     assert.equal(write.result?.ok, true);
   });
 
+  it('does not campaign while it waits', () => {
+    const cluster = new VirtualCluster(3);
+    const leader = cluster.theLeader;
+    depart(leader);
+    cluster.until(() => leader.replica?.raft.role === 'follower');
+    for (const member of cluster.members) if (member !== leader) member.pause();
+    cluster.run(4 * ELECTION_MS);
+    assert.equal(leader.replica?.raft.role, 'follower');
+  });
+
   it('does not wait for a voter that is dead', () => {
     const cluster = new VirtualCluster(3);
     cluster.followers[0]?.kill();
