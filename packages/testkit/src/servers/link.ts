@@ -38,11 +38,7 @@ export class Link {
       ] as const) {
         this.#sockets.add(from.setNoDelay());
         from.on('error', () => undefined);
-        from.once('close', () => {
-          this.#sockets.delete(from);
-          // A silent network hides disconnects too, so close the other side only if the proxy is not silent.
-          if (!this.isSilent) to.destroy();
-        });
+        from.once('close', () => this.#sockets.delete(from));
         this.#carry(from, to, from === far ? this.bytesBackMax : Infinity);
       }
     });
@@ -96,6 +92,13 @@ export class Link {
       }
       if (waiting.length === 0) from.resume();
     }, STEP_MS);
-    from.once('close', () => clearInterval(timer));
+    from.once('close', () => {
+      clearInterval(timer);
+      // A silent network hides disconnects too.
+      if (this.isSilent) return;
+      // A member that responds to a peer's query closes at once, so its last bytes are still here.
+      for (const { chunk } of waiting) if (to.writable) to.write(chunk);
+      to.destroy();
+    });
   }
 }
