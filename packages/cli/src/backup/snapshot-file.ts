@@ -106,7 +106,8 @@ async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string):
   const handle = await open(file, 'wx', 0o600);
   const written = writeSteadily(pieces, handle);
   try {
-    const { value: first = new Uint8Array(0) } = await written.next();
+    const next = await written.next();
+    const first = next.done === true ? new Uint8Array(0) : next.value;
     if (!isBolt(first)) return await inspectStream(first, written);
     // A database of etcd cannot be read in order, so its check waits for the whole file.
     while ((await written.next()).done !== true);

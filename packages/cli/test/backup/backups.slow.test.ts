@@ -140,7 +140,7 @@ test('a stream that is damaged, cut off or interrupted leaves no file', async (t
     saveStream(Readable.from(source), file, { overwrite: false, check: () => {} });
   await assert.rejects(save([]), /ends early/);
   await assert.rejects(save(pieces.slice(0, -2)), /SHA-256 at the end is missing|ends early/);
-  await assert.rejects(save(pieces.with(-1, Buffer.alloc(32))), /SHA-256 does not match/);
+  await assert.rejects(save(pieces.with(pieces.length - 1, Buffer.alloc(32))), /SHA-256 does not match/);
   await assert.rejects(save(pieces.with(8, Buffer.alloc(32 * 1024, 1))), /block checksum/);
   const lost = new Error('the connection is lost');
   function* interrupted(): Generator<Buffer> {
