@@ -309,7 +309,9 @@ function startWithout(unwanted: RegExp, ...argv: readonly string[]): SpawnSyncRe
     return resolved;
   };`;
   const register = `import { register } from 'node:module'; register(${JSON.stringify(moduleUrl(hooks))});`;
-  return spawnSync(process.execPath, ['--import', moduleUrl(register), BIN, ...argv], { encoding: 'utf8' });
+  // Node.js 26 deprecates register(), and 20 lacks its successor.
+  const flags = ['--disable-warning=DEP0205', '--import', moduleUrl(register)];
+  return spawnSync(process.execPath, [...flags, BIN, ...argv], { encoding: 'utf8' });
 }
 
 test('--help loads no client', () => {
