@@ -21,6 +21,8 @@ const HISTORY_BYTES_MAX: number = 64 * MiB;
 const RESERVE_BYTES: number = 256 * MiB;
 const SHARE = 0.5;
 const HEAP_RESERVE_BYTES: number = 64 * MiB;
+/** Bytes of the old generation that the program itself needs. */
+const OLD_RESERVE_BYTES: number = 16 * MiB;
 const HEAP_BYTES_MIN: number = 8 * MiB;
 const HEAP_SHARE = 0.45;
 /**
@@ -39,7 +41,11 @@ export interface MachineMemory {
   readonly totalBytes: number;
   /** Limit of the JavaScript heap. */
   readonly heapBytes: number;
+  /** Limit of the heap's old generation, if a flag has set it. */
+  readonly oldBytes?: number;
 }
+
+const OLD_BYTES = oldBytesOfFlags();
 
 export function memoryThere(): MachineMemory {
   // Not all runtimes have constrainedMemory(). If the process has no memory limit, that function returns either 0 or a value above the
@@ -49,12 +55,26 @@ export function memoryThere(): MachineMemory {
   return {
     totalBytes: constrained > 0 ? Math.min(constrained, totalmem()) : totalmem(),
     heapBytes: heapBytes > 0 ? heapBytes : Number.POSITIVE_INFINITY,
+    oldBytes: OLD_BYTES,
   };
 }
 
+/** V8 reports only the sum of both generations. The last flag counts, and the command line comes after NODE_OPTIONS. */
+function oldBytesOfFlags(): number {
+  const flags = [process.env['NODE_OPTIONS'], ...process.execArgv].join(' ');
+  const last = [...flags.matchAll(/--max[-_]old[-_]space[-_]size=(\d+)/g)].at(-1);
+  return Number(last?.[1]) * MiB || Number.POSITIVE_INFINITY;
+}
+
 /** Computes the memory and heap quotas from the `quotaBytes` option. A value of 0 selects the default. */
-export function quotaOptions(quotaBytes: number, { totalBytes, heapBytes }: MachineMemory): QuotaOptions {
-  const ofHeap = (share: number): number => Math.max(HEAP_BYTES_MIN, (heapBytes - HEAP_RESERVE_BYTES) * share);
+export function quotaOptions(
+  quotaBytes: number,
+  { totalBytes, heapBytes, oldBytes = Infinity }: MachineMemory,
+): QuotaOptions {
+  // Keys live in the old generation. On Node.js 24 the young one may take 192 MiB, which is most of a small heap.
+  const mostBytes = (oldBytes - OLD_RESERVE_BYTES) * GROWN_SHARE;
+  const ofHeap = (share: number): number =>
+    Math.max(HEAP_BYTES_MIN, Math.min(mostBytes, (heapBytes - HEAP_RESERVE_BYTES) * share));
   const heap = { heapQuotaBytes: ofHeap(HEAP_SHARE), heapQuotaGrownBytes: ofHeap(GROWN_SHARE) };
   if (quotaBytes !== 0) return { quotaBytes, ...heap };
   const part = (share: number): number => {
