@@ -163,7 +163,8 @@ export class Backlog {
   async extend(store: BasicStore, call: CallOptions, see: See): Promise<void> {
     if (this.#horizon === undefined) return;
     // The first page is short, so that the first job starts soon.
-    if (this.#horizon !== FRONT) {
+    const isFirst = this.#horizon === FRONT;
+    if (!isFirst) {
       const { count } = await store.kv.range({ prefix: this.#keys.of('jobs', ''), countOnly: true, ...call });
       this.#pageJobs = Math.max(this.#pageJobs, Math.floor(count / PAGES_MAX));
       this.#readyMax = 2 * this.#pageJobs;
@@ -183,6 +184,8 @@ export class Backlog {
             jobs.flatMap((job) => this.#admit(job) ?? []),
           ),
         );
+        // Workers may take the jobs as fast as they arrive. This loop would then read the whole queue in short pages.
+        if (isFirst && next !== undefined) return;
         from = next;
       }
     }
