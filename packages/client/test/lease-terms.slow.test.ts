@@ -173,6 +173,7 @@ describe('the terms of leases', () => {
     const lease = await client.leases.grant(6);
     await live(clock, 7_500);
     assert.equal(lease.signal.aborted, false);
-    assert.equal(renewals.length, 3);
+    // Each of the three renewals is late, so it also takes the spare connection.
+    assert.equal(renewals.length, 6);
   });
 });
