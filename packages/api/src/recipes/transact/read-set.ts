@@ -20,9 +20,16 @@ export class ReadSet {
   readonly #reads: SharedReads;
   readonly #keys = new Map<string, Condition>();
   readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
+  /** The single keys that the function has read, by id. */
+  readonly #asked = new Map<string, Uint8Array>();
+  /** The keys of the previous run, until the first read fetches them. */
+  #expected: readonly Uint8Array[];
+  /** The fetched keys that the function has not read yet. */
+  readonly #fetched = new Map<string, Promise<KeyValue | undefined>>();
 
-  constructor(backend: Backend, left: () => Bounds, revision: number) {
+  constructor(backend: Backend, left: () => Bounds, revision: number, previous?: ReadSet) {
     this.#reads = new SharedReads(backend, left, revision);
+    this.#expected = previous === undefined ? [] : [...previous.#asked.values()];
   }
 
   get revision(): number {
@@ -36,13 +43,16 @@ export class ReadSet {
 
   async keys(keys: readonly Uint8Array[], isGuarded: boolean): Promise<readonly (KeyValue | undefined)[]> {
     if (keys.length === 0) return [];
-    const found = (await this.#reads.read(keys.map((key) => ({ key })))).map(({ keyValues }) => keyValues[0]);
+    this.#fetchExpected();
+    for (const key of keys) this.#asked.set(idOf(key), key);
+    const found = await (this.#fetched.size === 0 ? this.#read(keys) : this.#withFetched(keys));
     if (isGuarded) for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
     return found;
   }
 
   /** Reads a range. The caller passes the part that it uses to guardRange(). */
   async range(range: KeyRange, { limit, descending, keysOnly }: ReadPage): Promise<RangeFound> {
+    this.#fetchExpected();
     const request = { ...range, limit, keysOnly, sortOrder: descending ? 'DESCEND' : 'NONE' } as const;
     return (await this.#reads.read([request]))[0] as RangeFound;
   }
@@ -97,6 +107,44 @@ export class ReadSet {
   get guarded(): readonly string[] {
     const ranges = Array.from(this.#ranges.values(), ({ selected }) => described(selected));
     return [...ranges, ...Array.from(this.#keys.keys(), textOfId)];
+  }
+
+  async #read(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
+    return (await this.#reads.read(keys.map((key) => ({ key })))).map(({ keyValues }) => keyValues[0]);
+  }
+
+  /**
+   * A repeated run most likely reads the keys of the previous run, so its first request fetches them all. A function that reads one key
+   * after another would otherwise take so long that a hot key among them always changes before the commit.
+   */
+  #fetchExpected(): void {
+    const keys = this.#expected;
+    if (keys.length === 0) return;
+    this.#expected = [];
+    const fetching = this.#read(keys);
+    for (const [at, key] of keys.entries()) {
+      const found = fetching.then((all) => all[at]);
+      found.catch(() => {});
+      this.#fetched.set(idOf(key), found);
+    }
+  }
+
+  async #withFetched(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
+    const fetched = keys.map((key) => {
+      const found = this.#fetched.get(idOf(key));
+      // The function may change the bytes that it gets, so a second read needs its own.
+      this.#fetched.delete(idOf(key));
+      return found;
+    });
+    const others = keys.filter((_, at) => fetched[at] === undefined);
+    // The fetch may have failed for a key that this run does not read, or for its size.
+    const [known, rest] = await Promise.all([
+      Promise.all(fetched).catch(() => undefined),
+      others.length === 0 ? [] : this.#read(others),
+    ]);
+    if (known === undefined) return await this.#read(keys);
+    let next = 0;
+    return known.map((found, at) => (fetched[at] === undefined ? rest[next++] : found));
   }
 
   #guardKey(key: Uint8Array, modRevision: number): void {

@@ -85,7 +85,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     const { revision, first } = await this.#lookUp();
     if (first !== undefined) return savedResultOf(first) as Result;
     const backend = BasicStore.backendOf(this.#store);
-    const [reads, writes] = [new ReadSet(backend, this.left, revision), new WriteSet()];
+    const [reads, writes] = [new ReadSet(backend, this.left, revision, this.#runs[0]), new WriteSet()];
     this.#runs = [reads, ...this.#runs.slice(0, 2)];
     let ran: { readonly result: Result } & Pick<Transaction, 'success'>;
     try {
