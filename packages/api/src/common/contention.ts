@@ -60,13 +60,13 @@ export class Contention {
     });
     if (first !== CONFLICT) return first;
     const { deadlineMs: givenMs = Infinity, signal } = write.left();
-    let line = this.#turns.lineFor(names);
+    let line = this.#turns.lineFor(names, givenMs);
     const busy = line.name !== undefined && this.#turns.isClaimed(line.name) ? line.name : undefined;
     if (!line.mayJoin(givenMs)) {
       const delayMs = line.recheckDelayMs(givenMs);
       await pause(this.#clock, delayMs, signal);
       if (signal?.aborted === true) throw cancelled(signal);
-      line = this.#turns.lineFor(names);
+      line = this.#turns.lineFor(names, givenMs);
       if (!line.mayJoin(givenMs - delayMs)) throw write.refusal(busy);
     }
     const result = await this.#inTurn(write, line, names);
@@ -83,7 +83,7 @@ export class Contention {
     const clock = this.#clock;
     const leftMs = (): number => write.left().deadlineMs ?? Infinity;
     const givenMs = leftMs();
-    const turn = this.#turns.join(line, names);
+    const turn = this.#turns.join(line, names, givenMs);
     let gapMs = 0;
     let turnBegunMs: number | undefined;
     let stopTimer: (() => void) | undefined;

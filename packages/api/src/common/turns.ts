@@ -3,6 +3,9 @@
  *
  * A caller waits in the line of its busiest name only, so 300 customers who pay one shop do not block their own accounts. At the front of
  * that line it claims all its names, and its turn begins when the earlier claims on them have ended.
+ *
+ * A name has one line for callers with a deadline and one for those without, and their fronts alternate. No overload removes a caller
+ * without a deadline, so in one line those callers would shut the others out until long after a rush.
  */
 
 /** The weight of the newest duration in a line's means. The means start at 0, so that one stalled commit does not refuse a whole burst. */
@@ -103,8 +106,9 @@ export interface TurnTaker {
 }
 
 export class TurnOrder {
-  /** The lines that have callers. */
-  readonly #lines = new Map<string | undefined, Line<TurnTaker>>();
+  /** The lines that have callers, by name. */
+  readonly #withDeadline = new Map<string | undefined, Line<TurnTaker>>();
+  readonly #withoutDeadline = new Map<string | undefined, Line<TurnTaker>>();
   /** For each claimed name, the end of its last claim. */
   readonly #claims = new Map<string, Promise<unknown>>();
 
@@ -114,14 +118,22 @@ export class TurnOrder {
   }
 
   /** Returns the line of the busiest name. */
-  lineFor(names: readonly string[]): Line<TurnTaker> {
-    const loadOf = (name: string): number => (this.#lines.get(name)?.callers.size ?? 0) + Number(this.isClaimed(name));
+  lineFor(names: readonly string[], givenMs: number): Line<TurnTaker> {
+    const loadOf = (name: string): number =>
+      (this.#withDeadline.get(name)?.callers.size ?? 0) +
+      (this.#withoutDeadline.get(name)?.callers.size ?? 0) +
+      Number(this.isClaimed(name));
     if (names.length === 0) return new Line(undefined);
     const busiest = names.reduce((best, name) => (loadOf(name) > loadOf(best) ? name : best));
-    return this.#lines.get(busiest) ?? new Line(busiest);
+    return this.#linesFor(givenMs).get(busiest) ?? new Line(busiest);
   }
 
-  join(line: Line<TurnTaker>, names: readonly string[]): Turn {
+  #linesFor(givenMs: number): Map<string | undefined, Line<TurnTaker>> {
+    return givenMs === Infinity ? this.#withoutDeadline : this.#withDeadline;
+  }
+
+  join(line: Line<TurnTaker>, names: readonly string[], givenMs: number): Turn {
+    const lines = this.#linesFor(givenMs);
     let claimed: Turn | undefined;
     let claim!: () => void;
     const begun = new Promise((resolve) => {
@@ -129,14 +141,14 @@ export class TurnOrder {
     });
     const caller = { names, claim, overtakes: 0 };
     if (line.callers.add(caller).size === 1) {
-      if (line.name !== undefined) this.#lines.set(line.name, line);
+      if (line.name !== undefined) lines.set(line.name, line);
       claim();
     }
     const end = (): void => {
       if (!line.callers.delete(caller) || claimed === undefined) return;
       claimed.end();
       const next = this.#nextOf(line);
-      if (next === undefined) this.#lines.delete(line.name);
+      if (next === undefined) lines.delete(line.name);
       else next.claim();
     };
     return { begun, end };

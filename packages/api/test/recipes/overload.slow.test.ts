@@ -162,10 +162,10 @@ test('a caller of two busy keys gets its turn', async () => {
 test('a caller that waits for a second name is overtaken, but only eight times', async () => {
   await using store = testStore();
   const turns = new TurnOrder();
-  const other = turns.join(turns.lineFor(['b']), ['b']);
+  const other = turns.join(turns.lineFor(['b'], DEADLINE_MS), ['b'], DEADLINE_MS);
   const order: number[] = [];
   const served = Array.from({ length: 12 }, async (_, at) => {
-    const turn = turns.join(turns.lineFor(['a']), at === 1 ? ['a', 'b'] : ['a']);
+    const turn = turns.join(turns.lineFor(['a'], DEADLINE_MS), at === 1 ? ['a', 'b'] : ['a'], DEADLINE_MS);
     await turn.begun;
     order.push(at);
     turn.end();
