@@ -42,6 +42,8 @@ export type RefusalCode =
   | 'UnknownField'
   /** The write was applied, but its response cannot be sent. */
   | 'AnswerTooLarge'
+  /** An increment would pass its bound. */
+  | 'OutOfBounds'
   // The remaining codes serve all errors that clients need not tell apart.
   | 'Interrupted'
   | 'Failed'
@@ -58,6 +60,7 @@ export const REFUSALS: Readonly<Record<RefusalCode, Refusal>> = {
   NeedsUpgrade: INVALID,
   UnknownField: INVALID,
   AnswerTooLarge: FAILED,
+  OutOfBounds: REJECTED,
   Interrupted: INTERRUPTED,
   Failed: FAILED,
   Rejected: REJECTED,

@@ -66,21 +66,40 @@ const anyUpdate = fc.oneof(
   },
 );
 
-const anyUpdatingPut: fc.Arbitrary<PutOperation> = fc
+const anyUnboundedPut: fc.Arbitrary<PutOperation> = fc
   .tuple(
     record({ key: anyKey, value: anyValue.map(bytes), returnPrevious: fc.boolean() }),
     fc.constantFrom('increment', 'append', 'merge', undefined),
     anyUpdate,
   )
-  .map(([fields, computation, { ttlMs, ...made }]) => ({
-    kind: 'put',
-    ...fields,
-    lease: 0n,
-    ...made,
-    ignoreValue: false,
-    ignoreLease: false,
-    ...((computation !== undefined || ttlMs > 0) && { update: { computation, ttlMs } }),
+  .map(
+    ([fields, computation, { ttlMs, ...made }]): PutOperation => ({
+      kind: 'put',
+      ...fields,
+      lease: 0n,
+      ...made,
+      ignoreValue: false,
+      ignoreLease: false,
+      ...((computation !== undefined || ttlMs > 0) && { update: { computation, ttlMs } }),
+    }),
+  );
+
+const anyBoundedPut: fc.Arbitrary<PutOperation> = fc
+  .tuple(
+    anyUnboundedPut,
+    fc.constantFrom('1', '-1', '-7'),
+    record({
+      min: fc.constantFrom(Number.MIN_SAFE_INTEGER, -7, 0),
+      max: fc.constantFrom(Number.MAX_SAFE_INTEGER, 0, 1),
+    }),
+  )
+  .map(([put, by, bounds]) => ({
+    ...put,
+    value: bytes(by),
+    update: { computation: 'increment', ttlMs: put.update?.ttlMs ?? 0, bounds },
   }));
+
+const anyUpdatingPut = fc.oneof({ weight: 3, arbitrary: anyUnboundedPut }, { weight: 1, arbitrary: anyBoundedPut });
 
 const anyPlainPut: fc.Arbitrary<PutOperation> = record({
   key: anyKey,

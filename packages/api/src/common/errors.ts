@@ -13,7 +13,8 @@ export type Outcome = 'rejected' | 'unknown' | 'invalid';
 /**
  * The kinds of errors, for a `switch`:
  * - `invalid`: an argument is wrong. The message names the argument and says what is allowed.
- * - `conflict`: another client wrote first or holds the lock. Read again, or wait.
+ * - `conflict`: another client wrote first or holds the lock. Read again, or wait. With the code `out-of-bounds`, an increment would
+ *   pass its `min` or `max`.
  * - `lock-lost`: the lock of a fenced write has ended. Nothing was written.
  * - `unavailable`: no member could carry out the request. Nothing was written: try again.
  * - `outcome-unknown`: no response came in time, so a write may have been applied. Read to check, or retry if the write used `once`.
@@ -55,6 +56,7 @@ const KINDS = {
   'configuration-refused': 'invalid',
   'data-folder': 'invalid',
   conflict: 'conflict',
+  'out-of-bounds': 'conflict',
   'lock-lost': 'lock-lost',
   denied: 'denied',
   'permission-denied': 'denied',
@@ -83,6 +85,8 @@ export class StoreError extends Error {
   readonly outcome: Outcome;
   /** Oldest available revision. Set only when a watch failed because the revisions that it needs were compacted. */
   declare readonly compactRevision: number | undefined;
+  /** Key of the refused increment, as text. Set only if `code` is `out-of-bounds`. */
+  declare readonly key?: string;
   /** @internal The protocol's code, which is finer than `code`. Read it with refusalIn(). */
   declare readonly refusal?: RefusalCode;
 
@@ -139,12 +143,17 @@ export function messageOf(error: unknown): string {
   return error instanceof Error ? error.message : String(error);
 }
 
-/** @internal Extends an error's message in place. The error thus keeps its class, which differs between stores. */
-export function withDetail(error: StoreError, detail: string): StoreError {
+/** @internal Replaces an error's message in place. The error thus keeps its class, which differs between stores. */
+export function withMessage(error: StoreError, replacement: string): StoreError {
   const { message, stack } = error;
-  error.message = `${message}: ${detail}`;
-  if (typeof stack === 'string') error.stack = stack.replace(message, () => error.message);
+  error.message = replacement;
+  if (typeof stack === 'string') error.stack = stack.replace(message, () => replacement);
   return error;
+}
+
+/** @internal Extends an error's message in place. */
+export function withDetail(error: StoreError, detail: string): StoreError {
+  return withMessage(error, `${error.message}: ${detail}`);
 }
 
 /** Returns the error of a step that follows a write. The step's own error would say that nothing was written. */

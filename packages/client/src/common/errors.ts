@@ -56,6 +56,7 @@ class JoiningError extends ClientError {
 const CODES_BY_REFUSAL: Partial<Record<RefusalCode, AnyErrorCode>> = {
   NoRoom: 'busy',
   AnswerTooLarge: 'answer-too-large',
+  OutOfBounds: 'out-of-bounds',
   EmptyKey: 'key-empty',
   RequestTooLarge: 'request-too-large',
   Compacted: 'compacted',

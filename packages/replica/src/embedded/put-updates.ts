@@ -1,5 +1,6 @@
 /** Translates Quorate's extensions to etcd's PutRequest: computed values, TTLs and rate limits. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
+import { boundsIn } from '@quorate/proto/counter-bounds';
 import { type Computation, numberIn } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
 import { slotLease } from '@quorate/store/write/take-slot';
@@ -7,6 +8,7 @@ import { slotLease } from '@quorate/store/write/take-slot';
 const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
   SET: undefined,
   INCREMENT: 'increment',
+  BOUNDED_INCREMENT: 'increment',
   APPEND: 'append',
   MERGE: 'merge',
 };
@@ -41,9 +43,10 @@ export function sharedLeaseIds(newLeaseId: () => LeaseId = randomLeaseId): Lease
  * if the kind of change is unknown or lacks what it needs.
  */
 export function updateOf(
-  { change = 'SET', ttlMs = 0, value = new Uint8Array(0) }: MessageInit<PutRequest>,
+  request: MessageInit<PutRequest>,
   newLeaseId: LeaseIds = randomLeaseId,
 ): Pick<PutOperation, 'lease' | 'ignoreLease' | 'update'> | undefined {
+  const { change = 'SET', ttlMs = 0, value = new Uint8Array(0) } = request;
   if (change === 'TAKE_SLOT' || change === 'TAKE_TOKEN') {
     const count = numberIn(value);
     if (!(Number.isSafeInteger(count) && count > 0 && ttlMs > 0)) return undefined;
@@ -54,5 +57,8 @@ export function updateOf(
   }
   if ((change === 'SET' && ttlMs === 0) || !Object.hasOwn(COMPUTATIONS, change)) return undefined;
   const lease = ttlMs === 0 ? NO_LEASE : newLeaseId(ttlMs);
-  return { lease, ignoreLease: false, update: { computation: COMPUTATIONS[change], ttlMs } };
+  const computation = COMPUTATIONS[change];
+  if (change !== 'BOUNDED_INCREMENT') return { lease, ignoreLease: false, update: { computation, ttlMs } };
+  const bounds = boundsIn(request);
+  return bounds && { lease, ignoreLease: false, update: { computation, ttlMs, bounds } };
 }

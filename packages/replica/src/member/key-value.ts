@@ -1,4 +1,5 @@
 /** Converts the application's keys to the store's, and the store's refusals to errors. */
+import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { UPDATE_REFUSALS } from '@quorate/proto/updates';
 import type { ErrorResponse, Key, Response, StoreErrorCode } from '@quorate/store';
 import { checks } from './arguments/kinds.js';
@@ -36,7 +37,9 @@ function prefixEnd(prefix: Key): Key {
   return '\0';
 }
 
-const STORE_ERRORS: Readonly<Record<StoreErrorCode, readonly [QuorateError['code'], string]>> = {
+const STORE_ERRORS: Readonly<
+  Record<Exclude<StoreErrorCode, 'out-of-bounds'>, readonly [QuorateError['code'], string]>
+> = {
   'key-not-found': ['invalid-argument', 'key not found'],
   'key-empty': ['key-empty', 'a key has at least one byte'],
   'value-provided': ['invalid-argument', 'a value is provided although it is to be ignored'],
@@ -78,6 +81,8 @@ const REJECTIONS: ReadonlySet<StoreErrorCode> = new Set(['too-many-keys', 'no-sp
 
 /** Converts the store's error response to a QuorateError. The command was not applied. */
 export function storeError(response: ErrorResponse): QuorateError {
+  if (response.code === 'out-of-bounds')
+    return new QuorateError(response.code, 'rejected', outOfBoundsMessage(response.position ?? 0));
   const [code, message] = STORE_ERRORS[response.code];
   const outcome = REJECTIONS.has(response.code) ? 'rejected' : 'invalid';
   const error = new QuorateError(code, outcome, message);

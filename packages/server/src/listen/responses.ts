@@ -149,6 +149,7 @@ const STATUS_BY_CODE = {
   'key-too-long': 400,
   'value-too-long': 400,
   'too-many-keys': 400,
+  'out-of-bounds': 409,
   'permission-denied': 403,
   'request-too-large': 413,
   'answer-too-large': 504,

@@ -19,6 +19,7 @@ const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_COD
   disk: ['UNAVAILABLE', 'etcdserver: server stopped'],
   'data-folder': ['UNAVAILABLE', 'etcdserver: server stopped'],
   'not-opened': ['UNAVAILABLE', 'etcdserver: server stopped'],
+  'out-of-bounds': ['FAILED_PRECONDITION', 'etcdserver: bounded increment 0 would pass its min or max'],
   'key-empty': ['INVALID_ARGUMENT', 'etcdserver: key is not provided'],
   'key-too-long': ['INVALID_ARGUMENT', 'etcdserver: request is too large'],
   'value-too-long': ['INVALID_ARGUMENT', 'etcdserver: request is too large'],

@@ -57,6 +57,7 @@ const LIMITS_BYTES_MAX = 3 * VARINT_BYTES_MAX;
 const TICKET_BYTES_MAX = 5 * VARINT_BYTES_MAX;
 
 function versionOf({ operation, author, ticket }: Command): number {
+  if (takes('bounds', operation)) return SINCE.boundedIncrements;
   if (ticket !== undefined) return SINCE.sessions;
   if (takes('tokens', operation)) return SINCE.tokenBuckets;
   if (usesReserve(operation)) return SINCE.quotaReserve;
@@ -132,7 +133,7 @@ export function withTicket(platform: Platform, command: Uint8Array, ticket: Tick
   writer.raw(command);
   writeTicket(writer, ticket);
   const numbered = writer.finish();
-  numbered[0] = SINCE.sessions;
+  numbered[0] = Math.max(SINCE.sessions, command[0] ?? 0);
   numbered[1] = (command[1] ?? 0) | TICKET;
   return numbered;
 }

@@ -61,7 +61,8 @@ export function putsWithTtl(data: Uint8Array): boolean {
 
 /** Entries of version 6 have no timestamp, and their second byte need not be flags. */
 function mayBeTimed(data: Uint8Array): boolean {
-  return data[0] === SINCE.putUpdates || data[0] === SINCE.slidingWindows || data[0] === SINCE.sessions;
+  const version = data[0] ?? 0;
+  return version === SINCE.putUpdates || version === SINCE.slidingWindows || version >= SINCE.sessions;
 }
 
 /** Whether stampTime() would write a time into the command. */

@@ -3,6 +3,7 @@
  *
  *     put      kind u8 | flags u8 | key | value | lease int64, if LEASE | if UPDATE: computation u8, 0 for none | time to live varint
  *              | number of slots or tokens varint, if the computation is TAKE_SLOT or TAKE_TOKEN
+ *              | min signed | max signed, if the computation is BOUNDED_INCREMENT
  *     delete   kind u8 | flags u8 | key | rangeEnd, if RANGE_END
  *     range    kind u8 | flags u8 | key | rangeEnd, if RANGE_END | sort u8 | six signed integers, if BOUNDS
  *     txn      kind u8 | three counts | compares | operations of success | operations of failure
@@ -72,6 +73,7 @@ const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
 /** The codes that take the place of a computation in a check of a rate limit. */
 const TAKE_SLOT = 4;
 const TAKE_TOKEN = 5;
+const BOUNDED_INCREMENT = 6;
 const COMPARE_TARGETS: readonly Compare['target'][] = ['version', 'create', 'mod', 'value', 'lease'];
 
 /** Maximum encoded size of an operation, excluding its keys and values. */
@@ -115,11 +117,14 @@ export function operationBytesMax(operation: Operation | CompactOperation): numb
 
 /** Returns a tight bound on a put's encoded size. Put commands make up most of the log, so oversized buffers would waste memory. */
 function putBytes({ key, value, lease, update }: PutOperation): number {
-  const leaseBytes =
-    (lease === NO_LEASE ? 0 : INT64_BYTES) +
-    (update === undefined ? 0 : 1 + (checksLimit(update) ? 2 : 1) * VARINT_BYTES_MAX);
+  const leaseBytes = (lease === NO_LEASE ? 0 : INT64_BYTES) + (update === undefined ? 0 : updateBytesMax(update));
   const valueBytes = lengthOf(value);
   return 2 + varintBytes(key.length) + key.length + varintBytes(valueBytes) + valueBytes + leaseBytes;
+}
+
+function updateBytesMax(update: PutUpdate): number {
+  const boundsBytes = update.bounds === undefined ? 0 : 2 * (VARINT_BYTES_MAX + 1);
+  return 1 + (checksLimit(update) ? 2 : 1) * VARINT_BYTES_MAX + boundsBytes;
 }
 
 function lengthOf(value: Uint8Array): number {
@@ -176,18 +181,23 @@ function writePut(writer: ByteWriter, operation: PutOperation): void {
   if (lease !== NO_LEASE) writer.int64(lease);
   if (update === undefined) return;
   checkUpdate(operation, update);
-  const { computation, ttlMs, slots, tokens } = update;
+  const { computation, ttlMs, slots, tokens, bounds } = update;
   const count = slots ?? tokens;
   if (count !== undefined) writer.byte(slots === undefined ? TAKE_TOKEN : TAKE_SLOT);
+  else if (bounds !== undefined) writer.byte(BOUNDED_INCREMENT);
   else writer.byte(computation === undefined ? 0 : 1 + codeOf(COMPUTATIONS, computation, 'the computation'));
   writer.varint(ttlMs);
   if (count !== undefined) writer.varint(count);
+  if (bounds === undefined) return;
+  writer.signed(bounds.min);
+  writer.signed(bounds.max);
 }
 
 function checkUpdate(
   { lease, ignoreValue, ignoreLease }: PutOperation,
-  { computation, ttlMs, slots, tokens }: PutUpdate,
+  { computation, ttlMs, slots, tokens, bounds }: PutUpdate,
 ): void {
+  if (bounds !== undefined && computation !== 'increment') throw new StoreCodecError('only an increment has bounds');
   if (tokens !== undefined && (tokens === 0 || slots !== undefined || computation !== undefined)) {
     throw new StoreCodecError('a bucket has at least one token and no slots, and computes no value');
   }
@@ -320,11 +330,13 @@ function readPut(reader: FieldReader): PutOperation {
 function withUpdate(reader: FieldReader, operation: PutOperation): PutOperation {
   const code = reader.byte();
   const computation = COMPUTATIONS[code - 1];
-  if (code > TAKE_TOKEN) throw new StoreCodecError(`unknown computation ${code}`);
+  if (code > BOUNDED_INCREMENT) throw new StoreCodecError(`unknown computation ${code}`);
   const ttlMs = reader.varint();
   let update: PutUpdate = { computation, ttlMs };
   if (code === TAKE_SLOT) update = { computation, ttlMs, slots: reader.varint() };
   if (code === TAKE_TOKEN) update = { computation, ttlMs, tokens: reader.varint() };
+  if (code === BOUNDED_INCREMENT)
+    update = { computation: 'increment', ttlMs, bounds: { min: reader.signed(), max: reader.signed() } };
   checkUpdate(operation, update);
   // A literal is several times faster than a spread that adds a field.
   const { key, value, lease, returnPrevious, ignoreValue, ignoreLease } = operation;
@@ -350,8 +362,8 @@ export function extentOf(operation: Command['operation'] | RangeOperation): Exte
   return operation.failure.reduce(widened, operation.success.reduce(widened, PLAIN));
 }
 
-/** Whether the operation checks a rate limit of this kind in any branch. */
-export function takes(what: 'slots' | 'tokens', operation: Command['operation'] | RangeOperation): boolean {
+/** Whether a put in any branch of the operation has an update with this field. */
+export function takes(what: 'slots' | 'tokens' | 'bounds', operation: Command['operation'] | RangeOperation): boolean {
   if (operation.kind === 'put') return operation.update?.[what] !== undefined;
   if (operation.kind !== 'txn') return false;
   return operation.success.some((one) => takes(what, one)) || operation.failure.some((one) => takes(what, one));

@@ -11,7 +11,7 @@
  *     lease-end  kind u8 | revision | count | leases int64
  *     alarm    kind u8 | revision | count | alarms, each: number u8 | member
  *     auth     kind u8 | revision
- *     error    kind u8 | code u8, plus FINAL
+ *     error    kind u8 | code u8, plus FINAL | position, if the code is out-of-bounds
  *     key-value  key | value | createRevision | modRevision | version | 0, or 1 and the lease int64
  */
 
@@ -94,6 +94,7 @@ const ERROR_NUMBERS = {
   'not-json': 32,
   'session-lost': 33,
   'result-not-kept': 34,
+  'out-of-bounds': 35,
 } as const satisfies Record<StoreErrorCode, number>;
 
 const ERROR_CODES: ReadonlyMap<number, StoreErrorCode> = new Map(
@@ -212,6 +213,7 @@ function writeResponse(writer: ByteWriter, response: Response, depth: number): v
       break;
     case 'error':
       writer.byte(errorNumber(response.code) | flagBit('isFinal', response.isFinal, FINAL));
+      if (response.code === 'out-of-bounds') writer.varint(response.position ?? 0);
       break;
     default:
       unreachable(response);
@@ -287,5 +289,6 @@ function readError(reader: FieldReader): Response {
   const number = reader.byte();
   const code = ERROR_CODES.get(number & ~FINAL);
   if (code === undefined) throw new StoreCodecError(`unknown error number ${number}`);
-  return (number & FINAL) === 0 ? { kind: 'error', code } : { kind: 'error', code, isFinal: true };
+  const error = { kind: 'error', code, ...(code === 'out-of-bounds' && { position: reader.varint() }) } as const;
+  return (number & FINAL) === 0 ? error : { ...error, isFinal: true };
 }

@@ -77,6 +77,9 @@ export const SINCE = {
 
   /** One lease for the keys that a transaction puts with one TTL, even if they have had leases of their own. */
   sharedKeyLeases: 8,
+
+  /** Increments with bounds. */
+  boundedIncrements: 9,
 } as const;
 
 /** The version of a newly created cluster, which has none of these features. */

@@ -4,6 +4,7 @@
  *
  * Keys are latin1 strings with one char per byte: compact, hashable, and `<` compares their bytes.
  */
+import type { CounterBounds } from '@quorate/proto/counter-bounds';
 import type { Ticket } from '@quorate/proto/tickets';
 import type { Computation, UpdateRefusal } from '@quorate/proto/updates';
 import type { AuthErrorCode, AuthOperation, Author } from './auth-types.js';
@@ -68,6 +69,8 @@ export interface PutUpdate {
    * `computation` nor `slots`, and cluster version 7.
    */
   readonly tokens?: number | undefined;
+  /** The values that an increment may store. Any other result fails the whole command as `out-of-bounds`. Requires cluster version 9. */
+  readonly bounds?: CounterBounds | undefined;
 }
 
 /** Whether a put with this update checks a rate limit. */
@@ -370,6 +373,8 @@ export interface LeaseInfo {
 export interface ErrorResponse {
   readonly kind: 'error';
   readonly code: StoreErrorCode;
+  /** With `out-of-bounds`, the number of bounded increments before the refused one, in all branches of the command. */
+  readonly position?: number;
   /** Set if the error is recorded under the command's ticket, so that no other attempt at this write is ever applied. @internal */
   readonly isFinal?: true;
 }
@@ -401,6 +406,8 @@ export type StoreErrorCode =
   | 'session-lost'
   /** An earlier attempt was applied, and its response was too large to keep. */
   | 'result-not-kept'
+  /** An increment would pass its bounds. */
+  | 'out-of-bounds'
   | UpdateRefusal
   | AuthErrorCode;
 

@@ -31,11 +31,11 @@ const GONE: State = new Map();
 type Control = Exclude<Command['operation'], Operation | { readonly kind: 'compact' | 'raise-revision' | 'auth' }>;
 
 class Refusal extends Error {
-  readonly code: StoreErrorCode;
+  readonly response: ErrorResponse;
 
-  constructor(code: StoreErrorCode) {
+  constructor(code: StoreErrorCode, position?: number) {
     super(code);
-    this.code = code;
+    this.response = { kind: 'error', code, ...(position !== undefined && { position }) };
   }
 }
 
@@ -128,7 +128,7 @@ export class StoreModel {
       return { response, events: run.events };
     } catch (error) {
       if (error instanceof Refusal) {
-        return { response: { kind: 'error', code: error.code } satisfies ErrorResponse, events: [] };
+        return { response: error.response, events: [] };
       }
       throw error;
     }
@@ -249,7 +249,7 @@ export class StoreModel {
       return this.rangeIn(operation, this.latest, this.revision);
     } catch (error) {
       if (error instanceof Refusal) {
-        return { kind: 'error', code: error.code };
+        return error.response;
       }
       throw error;
     }
@@ -411,6 +411,8 @@ class Run {
   readonly #putKeys = new Set<string>();
   /** The id for a new lease that each of the command's puts gives. */
   readonly #newLeases: LeaseId[] = [];
+  /** The command's bounded increments, whether or not their branch runs. */
+  readonly #bounded: PutOperation[] = [];
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
 
@@ -432,7 +434,14 @@ class Run {
     // Validate against the current state before changing anything: first the puts, then the ranges.
     this.#check(operation, 'put', 0);
     this.#check(operation, 'range', 0);
+    this.#listBounded(operation);
     return this.#run(operation, 0);
+  }
+
+  #listBounded(operation: Operation): void {
+    if (operation.kind === 'put' && operation.update?.bounds !== undefined) this.#bounded.push(operation);
+    if (operation.kind !== 'txn') return;
+    for (const nested of [...operation.success, ...operation.failure]) this.#listBounded(nested);
   }
 
   deleteKeys(keys: readonly string[]): void {
@@ -616,6 +625,10 @@ class Run {
     }
     const revision = this.#model.revision + 1;
     const value = operation.ignoreValue ? (before?.value ?? '') : this.#computed(operation, before);
+    const bounds = operation.update?.bounds;
+    if (bounds !== undefined && (Number(value) < bounds.min || Number(value) > bounds.max)) {
+      throw new Refusal('out-of-bounds', this.#bounded.indexOf(operation));
+    }
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.left.add(before.lease);
     // The map keeps its keys in the order of their last writes, which tells the oldest slot of a rate limit.

@@ -66,7 +66,7 @@ export class Cost {
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
   /** The merges of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
-  /** The puts of a single command that may take a slot or a token of a rate limit, in any branch. */
+  /** The puts of a single command that may count a call of a rate limit, in any branch. */
   slots: PutOperation[] | undefined = undefined;
   /** The single command, if it has such puts. */
   command: Command | undefined = undefined;
@@ -162,7 +162,8 @@ function addSlots(cost: Cost, operation: Operation): void {
     for (const nested of operation.failure) addSlots(cost, nested);
   }
   if (operation.kind !== 'put' || operation.update === undefined) return;
-  if (!checksLimit(operation.update) && !isSlot(operation.key)) return;
+  const isFixedWindow = operation.update.bounds !== undefined && operation.key.startsWith(LIMITS_PREFIX);
+  if (!checksLimit(operation.update) && !isSlot(operation.key) && !isFixedWindow) return;
   cost.slots ??= [];
   cost.slots.push(operation);
 }

@@ -1,10 +1,11 @@
 /**
  * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
  *
- * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, and errors about a key that the same
- * transaction has deleted or taken as a slot. The writer keeps an undo log whenever such an error is possible.
+ * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, `out-of-bounds`, and errors about a key
+ * that the same transaction has deleted or taken as a slot. The writer keeps an undo log whenever such an error is possible.
  */
 
+import { isWithin } from '@quorate/proto/counter-bounds';
 import { type UpdateRefusal, updatedValue } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -122,10 +123,12 @@ export class KeyspaceWriter {
   /** For the id of each such lease, whether several puts give it. */
   #isShared: Map<LeaseId, boolean> | undefined;
   /**
-   * True if a put may fail in the middle of a transaction: an earlier operation may delete the key that the put requires, or take the key
-   * as the slot of a rate limit.
+   * True if a put may fail in the middle of a transaction: it may pass its bounds, or an earlier operation may delete the key that the put
+   * requires, or take the key as the slot of a rate limit.
    */
   #mayFail = false;
+  /** The running transaction, if the command is one. */
+  #txn: TxnOperation | undefined;
   /**
    * The keys put so far, if the command checks a rate limit. Validation cannot know the key of a slot, and a snapshot cannot hold two puts
    * of a key in one revision.
@@ -182,6 +185,7 @@ export class KeyspaceWriter {
 
   /** Runs a transaction that has already been validated. `path` is the result of choosePath(). */
   transaction(txn: TxnOperation, path: readonly boolean[]): Response {
+    this.#txn = txn;
     this.#undo = this.#limits === undefined && !this.#mayFail ? undefined : new UndoLog(this.#keyspace);
     const response = this.#branch(txn, path.values(), 0);
     if (response.kind === 'error') {
@@ -276,6 +280,7 @@ export class KeyspaceWriter {
     }
     const computation = operation.update?.computation;
     if (computation === undefined) return undefined;
+    this.#mayFail ||= operation.update?.bounds !== undefined;
     const head = this.#keyspace.tree.find(operation.key);
     const present = this.#valueOf(head);
     this.#keyspace.workBytes += workOfPut(operation, present?.length ?? 0);
@@ -403,6 +408,9 @@ export class KeyspaceWriter {
     if (operation.update !== undefined) {
       const updated = this.#updatedValue(operation, operation.update, head);
       if (typeof updated === 'string') return refusal(updated);
+      const { bounds } = operation.update;
+      if (bounds !== undefined && !isWithin(bounds, updated))
+        return { ...refusal('out-of-bounds'), position: boundedPuts(this.#txn ?? operation).indexOf(operation) };
       value = updated;
       const { keyTimeMs } = this.#time;
       const isShared = this.#isShared?.get(operation.lease);
@@ -595,6 +603,11 @@ export class KeyspaceWriter {
     const version = this.#keyspace.versions.at(head, this.#revision);
     return version === NO_VERSION || isTombstone(version) ? undefined : this.#keyspace.keyValue(key, version);
   }
+}
+
+function boundedPuts(operation: Operation): readonly Operation[] {
+  if (operation.kind === 'txn') return [...operation.success, ...operation.failure].flatMap(boundedPuts);
+  return operation.kind === 'put' && operation.update?.bounds !== undefined ? [operation] : [];
 }
 
 function taken(txn: TxnOperation, succeeded: boolean | undefined): readonly Operation[] {

@@ -20,6 +20,9 @@ import { type Failure, failure } from '../common/failure.js';
 import type { ReplicaOptions } from '../common/options.js';
 import { encodeRaise, outgrown, versionOf } from '../state/command-version.js';
 
+/** The versions for whose commands clients have a fallback. A member that restarts during an upgrade must not delay these commands. */
+const WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
+
 export interface ClusterVersionOwner {
   readonly raft: Pick<Raft, 'config' | 'propose'>;
   readonly trace: Tracer;
@@ -63,9 +66,7 @@ export class ClusterVersion {
     const needed = versionOf(data);
     const reached = this.#owner.store().clusterVersion;
     if (needed <= reached || needed > this.#versionMax) return false;
-    // Clients have a fallback for commands of versions 5 and 7, so a member that restarts during an upgrade must not delay these commands.
-    if ((needed === SINCE.slidingWindows || needed === SINCE.sessions) && reached > INITIAL_CLUSTER_VERSION)
-      return false;
+    if (WITH_FALLBACK.includes(needed) && reached > INITIAL_CLUSTER_VERSION) return false;
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 

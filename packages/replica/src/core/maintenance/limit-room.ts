@@ -13,7 +13,7 @@ import { LIMITS_PREFIX } from '@quorate/store/keyspace/slots';
 import { countLatest } from '@quorate/store/read/read-view';
 
 const WINDOW_SHARE = 0.5;
-const BUCKET_SHARE = 0.55;
+const ONE_KEY_SHARE = 0.55;
 const LIGHT_USER_SHARE = 0.65;
 /** Largest fraction of the keys of all limits that a light user has. */
 const LIGHT_USER_KEYS: number = 1 / 16;
@@ -30,7 +30,7 @@ interface Usage {
 /** Whether a command's checks fit, if the quota has so much `free`. */
 export function hasRoomForLimits(store: Store, puts: readonly PutOperation[], free: Usage, author?: Author): boolean {
   const beyond = puts.filter((put) => {
-    const share = put.update?.tokens === undefined ? WINDOW_SHARE : BUCKET_SHARE;
+    const share = hasOneKey(put) ? ONE_KEY_SHARE : WINDOW_SHARE;
     return !isWithin(share, store, put, free) && addsKey(store, put);
   });
   if (beyond.length === 0) return true;
@@ -50,9 +50,15 @@ function isWithin(share: number, store: Store, { key }: PutOperation, free: Usag
   return count === 0 || fits(bytes, count * TAKEN_HEAP_BYTES + slots.reservedBytes + stringBytes);
 }
 
-function addsKey({ keyspace }: Store, { key, update }: PutOperation): boolean {
+/** Whether the put checks a token bucket or a fixed window. */
+function hasOneKey({ update }: PutOperation): boolean {
+  return update?.tokens !== undefined || update?.bounds !== undefined;
+}
+
+function addsKey({ keyspace }: Store, put: PutOperation): boolean {
+  const { key, update } = put;
   const { tree, versions, slots } = keyspace;
-  if (update?.tokens !== undefined) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) === 0;
+  if (hasOneKey(put)) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) === 0;
   // A limit that is reached gains no slot, and its caller needs the answer. Applying the check builds an index that is not at hand.
   return update?.slots === undefined || (slots.atHand(key)?.size ?? update.slots) < update.slots;
 }

@@ -30,6 +30,7 @@ import { type HistoryOptions, type QuotaOptions, type StoreLimits } from '../com
 import type { AdminOperation } from '../requests/admin.js';
 import { type NeededRevisions } from '../requests/admin.js';
 import type { Requests } from '../requests/requests.js';
+import { versionOf } from '../state/command-version.js';
 import type { WorkMeter } from '../state/work-meter.js';
 import { AuthLimits } from './auth-limits.js';
 import type { ClusterTime } from './cluster-time.js';
@@ -263,7 +264,7 @@ export class StoreDuties {
    */
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
-    if (refusal === undefined || refusal instanceof Uint8Array || data[0] !== SINCE.sessions) return refusal;
+    if (refusal === undefined || refusal instanceof Uint8Array || versionOf(data) < SINCE.sessions) return refusal;
     // A repeated write adds nothing, and its caller needs the first result.
     const command = commandIn(this.#owner.platform, data);
     return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;

@@ -5,6 +5,7 @@
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
 import { messageOf } from '@quorate/api/common/errors';
+import type { CounterBounds } from '@quorate/proto/counter-bounds';
 import {
   type Command,
   type Compare,
@@ -75,6 +76,7 @@ const OPERATIONS: Checks<AnyOperation> = {
         ttlMs: checks.integer(0),
         slots: checks.optional(checks.integer(1)),
         tokens: checks.optional(checks.integer(1)),
+        bounds: checks.optional(checks.record<CounterBounds>({ min: anyInteger, max: anyInteger })),
       }),
     ),
   },

@@ -586,6 +586,8 @@ export type ErrorCode =
   | 'key-too-long'
   | 'value-too-long'
   | 'too-many-keys'
+  /** An increment would pass its `min` or `max`. */
+  | 'out-of-bounds'
   /** Authentication is enabled, and the user lacks the required permission. */
   | 'permission-denied'
   /** The store has reached its quota and takes only commands that free space. */

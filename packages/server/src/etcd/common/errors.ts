@@ -1,6 +1,7 @@
 /** Translates errors of the member and its store into etcd's errors [E44]. */
 
 import { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES, MessageTooLargeError } from '@quorate/proto';
+import { outOfBoundsMessage } from '@quorate/proto/counter-bounds';
 import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import type { RefusalCode } from '@quorate/proto/refusals';
 import { UPDATE_REFUSALS, type UpdateRefusal } from '@quorate/proto/updates';
@@ -22,7 +23,7 @@ export function etcdFailure(name: EtcdErrorName): RpcFailure {
 /** The error for a call whose handler has thrown. It hides the cause, which belongs in the member's log. */
 export const INTERNAL: RpcFailure = { code: GRPC_CODES.INTERNAL, refusal: 'Failed', message: 'internal error' };
 
-type OwnErrorCode = UpdateRefusal | 'session-lost' | 'result-not-kept';
+type OwnErrorCode = UpdateRefusal | 'out-of-bounds' | 'session-lost' | 'result-not-kept';
 
 const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdErrorName>> = {
   'key-not-found': 'KeyNotFound',
@@ -59,8 +60,12 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdE
   'permission-denied': 'PermissionDenied',
 };
 
-/** Maps a store error to an etcd error. The errors of increments, merges and tickets have no etcd equivalent. */
-export function storeFailure(code: StoreErrorCode): RpcFailure {
+/** Maps a store error to an etcd error. The errors of increments, merges and tickets have no etcd equivalent. `position` is as in ErrorResponse. */
+export function storeFailure(code: StoreErrorCode, position: number = 0): RpcFailure {
+  if (code === 'out-of-bounds') {
+    const message = `etcdserver: ${outOfBoundsMessage(position)}`;
+    return { code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'OutOfBounds', message };
+  }
   if (code === 'not-a-number' || code === 'not-json') return invalidArgument(UPDATE_REFUSALS[code]);
   if (code === 'session-lost')
     return { code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'SessionLost', message: 'etcdserver: session lost' };
@@ -107,7 +112,7 @@ const MEMBER_ERRORS: Readonly<Record<Exclude<ErrorCode, StoreErrorCode | 'answer
   'invalid-argument': 'MemberBadUrls',
 };
 
-const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large'>, EtcdErrorName>> = {
+const ETCD_NAMES: Readonly<Record<Exclude<ErrorCode, 'answer-too-large' | 'out-of-bounds'>, EtcdErrorName>> = {
   ...STORE_ERRORS,
   ...MEMBER_ERRORS,
 };
@@ -120,6 +125,7 @@ const CONTENT_TOO_LARGE = 413;
 
 /** The error for a request that the member could not carry out. */
 export function memberFailure({ code, message }: { readonly code: ErrorCode; readonly message: string }): RpcFailure {
+  if (code === 'out-of-bounds') return storeFailure(code);
   return code === 'answer-too-large'
     ? {
         code: GRPC_CODES.RESOURCE_EXHAUSTED,

@@ -70,6 +70,8 @@ export function loneRangeOperation(request: RangeRequest): RangeOperation {
 
 export function putOperation(request: PutRequest, leaseIds?: LeaseIds): PutOperation {
   requireKey(request.key);
+  if ((request.min !== '' || request.max !== '') && request.change !== 'BOUNDED_INCREMENT')
+    throw new Refused(invalidArgument('min and max need the change BOUNDED_INCREMENT'));
   if (request.change !== 'SET' || request.ttlMs !== 0) return updatingPut(request, leaseIds);
   if (request.ignoreValue && request.value.length > 0) throw new Refused(etcdFailure('ValueProvided'));
   if (request.ignoreLease && request.lease !== 0n) throw new Refused(etcdFailure('LeaseProvided'));
@@ -86,13 +88,15 @@ function updatingPut(request: PutRequest, leaseIds: LeaseIds | undefined): PutOp
   if (ttlMs < 0) throw new Refused(invalidArgument(`ttl_ms is ${ttlMs}; allowed: milliseconds from 0`));
   const put = requests.putOperation({ ...request, ttlMs: requests.safeInteger(ttlMs) }, leaseIds);
   if (put.update !== undefined) return put;
+  if (change === 'BOUNDED_INCREMENT')
+    throw new Refused(invalidArgument('min and max are whole numbers between -2^53 and 2^53 as text, or empty'));
   if (change === 'TAKE_SLOT')
     throw new Refused(invalidArgument('TAKE_SLOT needs ttl_ms, and a number of slots from 1 as its value'));
   if (change === 'TAKE_TOKEN')
     throw new Refused(invalidArgument('TAKE_TOKEN needs ttl_ms, and a number of tokens from 1 as its value'));
   throw new Refused(
     invalidArgument(
-      `change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN`,
+      `change is ${change}; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT`,
       'NeedsUpgrade',
     ),
   );

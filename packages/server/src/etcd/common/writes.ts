@@ -28,9 +28,12 @@ export function ticketFailure(owner: EtcdOwner, ticket: SentTicket | undefined):
 }
 
 /** Returns the failure of a write that the store has refused. */
-export function refusedWrite(owner: EtcdOwner, { code, isFinal }: Extract<Response, { kind: 'error' }>): RpcFailure {
-  if (isFinal === true) return { ...storeFailure(code), isFinal };
-  return code === 'session-lost' ? lost(owner) : storeFailure(code);
+export function refusedWrite(
+  owner: EtcdOwner,
+  { code, position, isFinal }: Extract<Response, { kind: 'error' }>,
+): RpcFailure {
+  if (isFinal === true) return { ...storeFailure(code, position), isFinal };
+  return code === 'session-lost' ? lost(owner) : storeFailure(code, position);
 }
 
 /** Calls `applied` or `long` with the response, or fails the call. */

@@ -60,7 +60,7 @@ test("Quorate's extensions of puts: computed values and times to live", async (t
   ]);
   assert.deepEqual(await put({ change: 7 }), [
     400,
-    'etcdserver: change is 7; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT and TAKE_TOKEN',
+    'etcdserver: change is 7; allowed: SET, INCREMENT, APPEND, MERGE, TAKE_SLOT, TAKE_TOKEN and BOUNDED_INCREMENT',
   ]);
   const leased = { change: 'APPEND', lease: 7 };
   assert.deepEqual(await put(leased), [400, 'etcdserver: lease excludes change and ttl_ms']);

@@ -1,0 +1,48 @@
+/**
+ * The bounds of an increment, as requests and errors carry them.
+ *
+ * A put with bounds has a `change` of its own, because a server that does not know the fields `min` and `max` would ignore them. Its
+ * refusal names the put by its position among the request's bounded increments: a key may be too long for a trailer or a session's result.
+ */
+import { numberIn } from './updates.js';
+
+/** The lowest and the highest value that an increment may store. */
+export interface CounterBounds {
+  readonly min: number;
+  readonly max: number;
+}
+
+/** The bounds that every counter has. */
+export const WIDEST_BOUNDS: CounterBounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
+
+function boundIn(text: string | undefined, absent: number): number {
+  if (text === undefined || text === '') return absent;
+  // Adding 0 turns -0 into 0.
+  return /^-?\d{1,16}$/.test(text) ? Number(text) + 0 : Number.NaN;
+}
+
+/** Parses a put's fields. Returns undefined if one of them is no safe integer. */
+export function boundsIn(put: {
+  readonly min?: string | undefined;
+  readonly max?: string | undefined;
+}): CounterBounds | undefined {
+  const [min, max] = [boundIn(put.min, WIDEST_BOUNDS.min), boundIn(put.max, WIDEST_BOUNDS.max)];
+  return Number.isSafeInteger(min) && Number.isSafeInteger(max) ? { min, max } : undefined;
+}
+
+/** Whether an increment may store this value. */
+export function isWithin({ min, max }: CounterBounds, value: Uint8Array): boolean {
+  const number = numberIn(value);
+  return number >= min && number <= max;
+}
+
+/** `position` counts from 0, through the branch `success` and then `failure`, and through each nested transaction where it stands. */
+export function outOfBoundsMessage(position: number): string {
+  return `bounded increment ${position} would pass its min or max`;
+}
+
+/** Returns the position in an outOfBoundsMessage(), or undefined for any other text. */
+export function positionIn(message: string): number | undefined {
+  const [, position] = /bounded increment (\d+) would pass/.exec(message) ?? [];
+  return position === undefined ? undefined : Number(position);
+}
