@@ -2,6 +2,7 @@
 
 import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } from '@quorate/api';
 import type { Bytes, Table } from '@quorate/api/arguments/index';
+import { withBoundedKey } from '@quorate/api/store/bounded-increments';
 import { SERVICES } from '@quorate/proto';
 import { DIALECT } from './arguments/dialect.js';
 import { checks, optionsOf } from './arguments/kinds.js';
@@ -62,7 +63,12 @@ export class Kv {
     // Transactions go to the server as they are, without the guards and the emulation of a store.
     this.#kv = new CommonKv(
       backend,
-      { run: ({ compare, success, failure }, call) => backend.txn({ compare, success, failure }, call) },
+      {
+        run: ({ compare, success, failure }, call) =>
+          backend.txn({ compare, success, failure }, call).catch((error: unknown) => {
+            throw withBoundedKey(error, { success, failure });
+          }),
+      },
       DIALECT,
     );
   }

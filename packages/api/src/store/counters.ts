@@ -5,7 +5,7 @@ import { StoreError } from '../common/errors.js';
 import { idOf, octets } from '../common/octets.js';
 import type { Operation } from './backend.js';
 import { isWatched } from './boundary.js';
-import type { UpdateOptions } from './kv-options.js';
+import type { IncrementOptions } from './kv-options.js';
 import { op } from './operations.js';
 import type { Guards, TxnSender } from './writes.js';
 
@@ -25,7 +25,7 @@ export class Counters {
   }
 
   /** Increments a counter and returns its new value. Calls with options are not batched. */
-  async add(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
+  async add(key: Uint8Array, by: number, options: Omit<IncrementOptions, 'by'>): Promise<number> {
     // A batch is sent in one caller's async context, so a transaction would miss its function's increment, or see those of others.
     if (isWatched() || Object.values(options).some((option) => option !== undefined))
       return await this.#write(key, by, options);
@@ -68,8 +68,9 @@ export class Counters {
     }
   }
 
-  async #write(key: Uint8Array, by: number, options: UpdateOptions): Promise<number> {
-    return Number(await newValue(this.#writes, op.increment(key, by, { ttlMs: options.ttlMs }), options));
+  async #write(key: Uint8Array, by: number, options: Omit<IncrementOptions, 'by'>): Promise<number> {
+    const { ttlMs, min, max, ...call } = options;
+    return Number(await newValue(this.#writes, op.increment(key, by, { ttlMs, min, max }), call));
   }
 }
 

@@ -4,7 +4,13 @@ import type { Check, Table } from '../arguments/checks.js';
 import { checks } from '../arguments/kinds.js';
 import { SELECTION, type SelectionOptions } from '../arguments/selection.js';
 import type { Bytes } from '../arguments/values.js';
-import { PUT, type PutSettings, type UpdateSettings } from './operations.js';
+import {
+  INCREMENT_SETTINGS,
+  type IncrementSettings,
+  PUT,
+  type PutSettings,
+  type UpdateSettings,
+} from './operations.js';
 import { GUARDS, type Guards } from './writes.js';
 
 export type { DeleteResult, PutResult } from './backend.js';
@@ -72,7 +78,7 @@ export interface DeleteOptions extends CallOptions, Guards {
 /** Options of `append` and `merge`. */
 export interface UpdateOptions extends CallOptions, Guards, UpdateSettings {}
 
-export interface IncrementOptions extends UpdateOptions {
+export interface IncrementOptions extends UpdateOptions, IncrementSettings {
   /** Number to add, which may be negative. Default: 1. */
   readonly by?: number;
 }
@@ -111,4 +117,8 @@ export const PUT_OPTIONS: Table<AllPutOptions> = { ...CALL, ...PUT, ...GUARDS };
 export const DELETE: Table<DeleteOptions> = { ...CALL, ...GUARDS, previous: checks.flag };
 export const DELETE_RANGE: Table<SelectionOptions & DeleteOptions> = { ...DELETE, ...SELECTION };
 export const UPDATE: Table<UpdateOptions> = { ...CALL, ...GUARDS, ttlMs: PUT.ttlMs };
-export const INCREMENT: Table<IncrementOptions> = { ...UPDATE, by: checks.integer(Number.MIN_SAFE_INTEGER) };
+export const INCREMENT: Table<IncrementOptions> = {
+  ...UPDATE,
+  ...INCREMENT_SETTINGS,
+  by: checks.integer(Number.MIN_SAFE_INTEGER),
+};

@@ -152,7 +152,10 @@ export class Kv {
     return { succeeded, revision };
   }
 
-  /** Adds to a number, which is stored as text. A key that does not exist counts as 0. Returns the new number. */
+  /**
+   * Adds to a number, which is stored as text. A key that does not exist counts as 0. Returns the new number, or rejects with the code
+   * `out-of-bounds` if the number would pass `min` or `max`.
+   */
   async increment(key: Bytes, options?: IncrementOptions): Promise<number> {
     const { by = 1, ...call } = checks.optionsOf('increment', options, INCREMENT);
     return await this.#counters.add(checks.key('key', key), by, call);

@@ -1,4 +1,4 @@
-/** Sends the checks of one kind of rate limit that the store decides (recipes/rate-limit.ts). */
+/** Sends the checks of one kind of rate limit that the store decides (recipes/rate-limit). */
 import { numberIn } from '@quorate/proto/updates';
 import type { CallOptions } from '../arguments/call-options.js';
 import { ownBytes } from '../arguments/checks.js';
@@ -20,7 +20,7 @@ type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
 type Answer = number | undefined;
 
 /** Most checks in one transaction. With larger ones, the client and the member would mostly wait for each other. */
-const GATHERED_MAX = 32;
+export const GATHERED_MAX = 32;
 
 export class LimitChecks {
   readonly #writes: TxnSender;

@@ -15,6 +15,7 @@ import type { Bytes } from '../arguments/values.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
+import { amountOf, rangeFor, rangeOfSum, within } from './bounded-increments.js';
 
 export type Comparison = '=' | '!=' | '<' | '>';
 
@@ -104,6 +105,17 @@ export interface UpdateSettings {
 
 const UPDATE: Table<UpdateSettings> = { ttlMs: PUT.ttlMs };
 
+/** Settings of an increment. One that would pass a bound fails with the code `out-of-bounds`, and its transaction writes nothing. */
+export interface IncrementSettings extends UpdateSettings {
+  /** Lowest value at which a decrement may end. Default: none. */
+  readonly min?: number | undefined;
+  /** Highest value at which an increase may end. Default: none. */
+  readonly max?: number | undefined;
+}
+
+const anyNumber = checks.integer(Number.MIN_SAFE_INTEGER);
+export const INCREMENT_SETTINGS: Table<IncrementSettings> = { ...UPDATE, min: anyNumber, max: anyNumber };
+
 /** A JSON Merge Patch, as an object or as JSON text. Properties set to null are removed. */
 export type JsonPatch = object | string;
 
@@ -137,7 +149,7 @@ export interface Operations {
   /** Writes a value. */
   readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
   /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. */
-  readonly increment: (key: Bytes, by?: number, settings?: UpdateSettings) => Operation;
+  readonly increment: (key: Bytes, by?: number, settings?: IncrementSettings) => Operation;
   /** Adds bytes at the end of the value. A missing key counts as empty. */
   readonly append: (key: Bytes, value: Bytes, settings?: UpdateSettings) => Operation;
   /** Applies a JSON Merge Patch (RFC 7396) to the value. A missing key counts as {}. */
@@ -163,9 +175,14 @@ export const op: Operations = {
   },
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
-  increment: (one, by = 1, given = {}) => updateOf('INCREMENT', one, String(anyNumber('by', by)), given),
-  append: (one, value, given) => updateOf('APPEND', one, checks.bytes('value', value), given),
-  merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), given),
+  increment: (one, by = 1, given = {}) => {
+    const operand = String(anyNumber('by', by));
+    const settings = checks.optionsOf('increment', given, INCREMENT_SETTINGS);
+    return within(rangeFor(by, settings), updateOf('INCREMENT', one, operand, settings));
+  },
+  append: (one, value, given) =>
+    updateOf('APPEND', one, checks.bytes('value', value), checks.optionsOf('append', given, UPDATE)),
+  merge: (one, patch, given) => updateOf('MERGE', one, patchOf(patch), checks.optionsOf('merge', given, UPDATE)),
   delete: (keys, given) => {
     const { previous } = checks.optionsOf('delete', given, DELETE);
     const { key, rangeEnd } = rangeOfKeys('delete', keys);
@@ -184,6 +201,12 @@ export function putOf(
   if (ttlMs === undefined) return { requestPut: { key: name, value, lease, ignoreLease: keepLease, prevKv: previous } };
   checkLifetime(settings);
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
+}
+
+/** Returns one increment that does what two of the same key would do in turn. Only the first can create the key, so its `ttlMs` counts. */
+export function sumOf({ requestPut: first = {} }: Operation, { requestPut: second = {} }: Operation): Operation {
+  const sum = op.increment(first.key ?? '', amountOf(first) + amountOf(second), { ttlMs: first.ttlMs });
+  return within(rangeOfSum(first, second), sum);
 }
 
 /** Whether the caller has said what becomes of the key's lease. */
@@ -205,10 +228,12 @@ export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
  */
 const REFUSED_ELSEWHERE = { lease: 1n, ignoreLease: true } as const;
 
-const anyNumber = checks.integer(Number.MIN_SAFE_INTEGER);
-
-function updateOf(change: 'INCREMENT' | 'APPEND' | 'MERGE', one: Bytes, operand: Bytes, given: unknown): Operation {
-  const { ttlMs } = checks.optionsOf(change.toLowerCase(), given, UPDATE);
+function updateOf(
+  change: 'INCREMENT' | 'APPEND' | 'MERGE',
+  one: Bytes,
+  operand: Bytes,
+  { ttlMs }: UpdateSettings,
+): Operation {
   const expiry = ttlMs === undefined ? {} : { ttlMs: Math.ceil(ttlMs) };
   const value = checks.bytes('value', operand);
   return { requestPut: { key: checks.key('key', one), value, change, ...expiry, ...REFUSED_ELSEWHERE } };

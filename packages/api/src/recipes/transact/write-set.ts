@@ -5,8 +5,9 @@ import { textOf } from '../../arguments/values.js';
 import { invalid } from '../../common/errors.js';
 import { idOf, octets } from '../../common/octets.js';
 import type { Condition, KeyValue, Operation } from '../../store/backend.js';
+import { isIncrement } from '../../store/bounded-increments.js';
 import { spansChangedBy } from '../../store/markers.js';
-import { op, type PutSettings, putOf } from '../../store/operations.js';
+import { op, type PutSettings, putOf, sumOf } from '../../store/operations.js';
 
 /** The last put or deletion of a key. A commit may write each key only once. */
 export interface Write {
@@ -66,20 +67,17 @@ export class WriteSet {
     return [...own, ...this.#operations];
   }
 
-  /** A commit may write a key only once, so increments of one key become one. Only the first can create the key, so its `ttlMs` counts. */
+  /** A commit may write a key only once, so increments of one key become one. */
   #addOne(operation: Operation): void {
-    const { key, change, value } = operation.requestPut ?? {};
-    if (change === 'INCREMENT' && key !== undefined && value !== undefined) {
-      const at = this.#increments.get(idOf(key)) ?? this.#operations.length;
-      this.#increments.set(idOf(key), at);
-      const first = this.#operations[at]?.requestPut;
-      if (first?.value !== undefined) {
-        const sum = Number(textOf(first.value)) + Number(textOf(value));
-        this.#operations[at] = op.increment(key, sum, { ttlMs: first.ttlMs });
-        return;
-      }
+    const put = operation.requestPut;
+    if (put?.key === undefined || put.value === undefined || !isIncrement(put)) {
+      this.#operations.push(operation);
+      return;
     }
-    this.#operations.push(operation);
+    const at = this.#increments.get(idOf(put.key)) ?? this.#operations.length;
+    this.#increments.set(idOf(put.key), at);
+    const first = this.#operations[at];
+    this.#operations[at] = first === undefined ? operation : sumOf(first, operation);
   }
 
   #within(span: Span): readonly Write[] {

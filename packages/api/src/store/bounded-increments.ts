@@ -1,0 +1,77 @@
+/** Increments with `min` or `max`: their requests, their sum within one transaction, and the error of a refused one. */
+import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
+import { outOfBoundsMessage, positionIn } from '@quorate/proto/counter-bounds';
+import { textOf } from '../arguments/values.js';
+import { invalid, StoreError, withMessage } from '../common/errors.js';
+import type { Operation } from './backend.js';
+
+type Put = MessageInit<PutRequest>;
+
+export interface Range {
+  readonly min?: number | undefined;
+  readonly max?: number | undefined;
+}
+
+/**
+ * Returns the values that an increment may store. A bound holds only against a move towards it, so that a program can refill a stock that
+ * is below its `min`.
+ */
+export function rangeFor(by: number, { min, max }: Range): Range {
+  if (min !== undefined && max !== undefined && min > max)
+    throw invalid(`min is ${min}, and max is ${max}; allowed: a min that is at most max`);
+  return { min: by < 0 ? min : undefined, max: by > 0 ? max : undefined };
+}
+
+/** Makes the store refuse an increment whose result is outside the range. */
+export function within({ min, max }: Range, increment: Operation): Operation {
+  if (min === undefined && max === undefined) return increment;
+  const bounds = { min: min?.toString(), max: max?.toString() };
+  return { requestPut: { ...increment.requestPut, change: 'BOUNDED_INCREMENT', ...bounds } };
+}
+
+export function isIncrement({ change }: Put): boolean {
+  return change === 'INCREMENT' || change === 'BOUNDED_INCREMENT';
+}
+
+export function amountOf({ value }: Put): number {
+  return value === undefined ? Number.NaN : Number(textOf(value));
+}
+
+/** Returns the range for the sum of two increments of a key. The sum is refused if either would be, when one ran after the other. */
+export function rangeOfSum(first: Put, second: Put): Range {
+  const by = amountOf(second);
+  const tighter = (name: keyof Range, choose: (...bounds: number[]) => number): number | undefined => {
+    const bounds = [first[name] && Number(first[name]) + by, second[name] && Number(second[name])];
+    const given = bounds.filter((bound) => typeof bound === 'number');
+    if (given.length === 0) return undefined;
+    return Math.max(Number.MIN_SAFE_INTEGER, Math.min(choose(...given), Number.MAX_SAFE_INTEGER));
+  };
+  return { min: tighter('min', Math.max), max: tighter('max', Math.min) };
+}
+
+/** Lists a request's bounded increments in the order in which a store counts them. */
+export function boundedIn({ success = [], failure = [] }: MessageInit<TxnRequest>): readonly Operation[] {
+  return [...success, ...failure].flatMap((operation) => {
+    if (operation.requestTxn !== undefined) return boundedIn(operation.requestTxn);
+    return operation.requestPut?.change === 'BOUNDED_INCREMENT' ? [operation] : [];
+  });
+}
+
+/** Returns the error that a store would send for this increment of the request. */
+export function outOfBounds(request: MessageInit<TxnRequest>, refused: Operation): StoreError {
+  return new StoreError('out-of-bounds', 'rejected', outOfBoundsMessage(boundedIn(request).indexOf(refused)));
+}
+
+export function isOutOfBounds(error: unknown): error is StoreError {
+  return error instanceof StoreError && error.code === 'out-of-bounds' && error.outcome !== 'unknown';
+}
+
+/** Gives the refusal of a bounded increment its key, and returns the error. */
+export function withBoundedKey(error: unknown, request: MessageInit<TxnRequest>): unknown {
+  if (!isOutOfBounds(error)) return error;
+  const put = boundedIn(request)[positionIn(error.message) ?? -1]?.requestPut;
+  if (put?.key === undefined) return error;
+  const key = textOf(put.key);
+  const passed = put.min && put.max ? 'pass its min or max' : put.min ? 'fall below its min' : 'rise above its max';
+  return Object.assign(withMessage(error, `${key} would ${passed}, so nothing was written`), { key });
+}

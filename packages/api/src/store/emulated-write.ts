@@ -1,0 +1,216 @@
+/**
+ * Sends a transaction with extended puts (updates.ts) to a server that lacks them. The client reads their keys, computes the values, and
+ * writes standard puts on the condition that those keys are unchanged.
+ */
+import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
+import { boundsIn, isWithin } from '@quorate/proto/counter-bounds';
+import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
+import type { Bounds } from '../common/bounds.js';
+import { CONFLICT, type Contention, type OptimisticWrite } from '../common/contention.js';
+import { invalid, StoreError } from '../common/errors.js';
+import { listed, textOfId } from '../common/key-texts.js';
+import { idOf, octets } from '../common/octets.js';
+import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
+import { boundedIn, outOfBounds } from './bounded-increments.js';
+import type { Leases } from './leases.js';
+import { when } from './operations.js';
+
+type Put = MessageInit<PutRequest>;
+
+const COMPUTATIONS: Readonly<Record<string, Computation>> = {
+  INCREMENT: 'increment',
+  BOUNDED_INCREMENT: 'increment',
+  APPEND: 'append',
+  MERGE: 'merge',
+};
+
+/** An operation that fails its whole transaction if its branch runs, and only then. */
+function trap(key: Uint8Array | undefined): Operation {
+  return { requestRange: { key, revision: Number.MAX_SAFE_INTEGER, countOnly: true } };
+}
+
+/**
+ * Asks a transaction to save a copy of a computed value, such as the result of an increment, under other keys.
+ * - `of`: the operation that computes the value.
+ * - `in`: the `put` operations that write the other keys. The copy is appended to the value of each.
+ */
+export interface Note {
+  readonly in: readonly Operation[];
+  readonly of: Operation;
+}
+
+/**
+ * Computes the new value for an increment, append or merge.
+ *
+ * Invalid input throws even in a transaction branch that would not run, because the client cannot know in advance which branch will run.
+ */
+function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefined {
+  const computation = COMPUTATIONS[put.change ?? 'SET'];
+  if (computation === undefined) return undefined;
+  const value = updatedValue(computation, present?.value, put.value ?? new Uint8Array(0));
+  if (typeof value === 'string') throw invalid(UPDATE_REFUSALS[value]);
+  return value;
+}
+
+/** Whether the value that an increment would store passes one of its bounds. */
+function passesBound(put: Put, value: Uint8Array | undefined): boolean {
+  if (put.change !== 'BOUNDED_INCREMENT' || value === undefined) return false;
+  const bounds = boundsIn(put);
+  return bounds === undefined || !isWithin(bounds, value);
+}
+
+/** Returns the transaction with the same conditions, and with each other operation than a nested transaction replaced. */
+function replaced(
+  { compare, success = [], failure = [] }: MessageInit<TxnRequest>,
+  replace: (operation: Operation) => Operation,
+): MessageInit<TxnRequest> {
+  const own = (operation: Operation): Operation =>
+    operation.requestTxn === undefined ? replace(operation) : { requestTxn: replaced(operation.requestTxn, replace) };
+  return { compare, success: success.map(own), failure: failure.map(own) };
+}
+
+/** Adds the values that the client has computed to a transaction's results, and appends each operation that has run to `ran`. */
+function completed(
+  operations: readonly Operation[],
+  results: readonly OperationResult[],
+  values: ReadonlyMap<Operation, Uint8Array | undefined>,
+  ran: Operation[],
+): readonly OperationResult[] {
+  return results.map((result, index) => {
+    const operation = operations[index] as Operation;
+    ran.push(operation);
+    if (result.kind === 'txn') {
+      const { success = [], failure = [] } = operation.requestTxn ?? {};
+      return { ...result, results: completed(result.succeeded ? success : failure, result.results, values, ran) };
+    }
+    const value = values.get(operation);
+    return result.kind === 'put' && value !== undefined ? { ...result, value: octets(value) } : result;
+  });
+}
+
+interface ExtendedWrite {
+  readonly request: MessageInit<TxnRequest>;
+  /** The request's puts with a `change` or a TTL, in any branch. */
+  readonly extended: readonly Operation[];
+  readonly note: Note | undefined;
+  readonly left: () => Bounds;
+}
+
+export class EmulatedWrite implements OptimisticWrite<TxnResult> {
+  readonly left: () => Bounds;
+  readonly #backend: Backend;
+  readonly #leases: Leases;
+  readonly #request: MessageInit<TxnRequest>;
+  readonly #note: Note | undefined;
+  readonly #extended: readonly Operation[];
+  readonly #keys: readonly Uint8Array[];
+  /** The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so end in one revision. */
+  readonly #unused = new Map<number, bigint>();
+
+  constructor(backend: Backend, leases: Leases, { request, extended, note, left }: ExtendedWrite) {
+    this.left = left;
+    this.#backend = backend;
+    this.#leases = leases;
+    this.#request = request;
+    this.#note = note;
+    this.#extended = extended;
+    this.#keys = this.#extended.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
+  }
+
+  async run(contention: Contention): Promise<TxnResult> {
+    try {
+      return await contention.run(this);
+    } catch (error) {
+      // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire instead of revoking
+      // them.
+      if (!(error instanceof StoreError) || error.outcome === 'unknown') this.#unused.clear();
+      throw error;
+    } finally {
+      for (const lease of this.#unused.values()) this.#backend.leases.revoke(lease, {}).catch(() => {});
+    }
+  }
+
+  refusal(): StoreError {
+    const keys = listed(this.#keys.map((key) => textOfId(idOf(key))));
+    const message = `the write cannot commit in time, so nothing was written: other writes keep changing ${keys}`;
+    return new StoreError('timeout', 'rejected', message);
+  }
+
+  async attempt(mayCommit: (names: readonly string[]) => boolean): Promise<TxnResult | typeof CONFLICT> {
+    const { present, reached } = await this.#read();
+    const values = new Map(this.#extended.map((one) => [one, computed(one.requestPut ?? {}, present.get(one))]));
+    const passing = new Set(this.#extended.filter((one) => passesBound(one.requestPut ?? {}, values.get(one))));
+    const refused = reached.find((one) => passing.has(one));
+    if (refused !== undefined) throw outOfBounds(this.#request, refused);
+    if (!mayCommit(this.#keys.map(idOf))) return CONFLICT;
+    const plain = this.#copies(values);
+    for (const one of this.#extended) {
+      const put = one.requestPut ?? {};
+      // The branch of such an increment did not run at the read, but a condition may change before the commit.
+      plain.set(one, passing.has(one) ? trap(put.key) : await this.#plain(put, present.get(one), values.get(one)));
+    }
+    const compare = this.#extended.map((one, at) =>
+      when.modRevision(this.#keys[at] as Uint8Array, '=', present.get(one)?.modRevision ?? 0),
+    );
+    const success = [{ requestTxn: replaced(this.#request, (one) => plain.get(one) ?? one) }];
+    let written: TxnResult;
+    try {
+      written = await this.#backend.txn({ compare, success, failure: [] }, this.left());
+    } catch (error) {
+      if (passing.size > 0 && error instanceof StoreError && error.code === 'future-revision') return CONFLICT;
+      throw error;
+    }
+    const ran: Operation[] = [];
+    const [inner] = completed([{ requestTxn: this.#request }], written.results, values, ran);
+    for (const one of ran)
+      if (plain.get(one)?.requestPut?.lease !== undefined) this.#unused.delete(one.requestPut?.ttlMs ?? 0);
+    return inner?.kind === 'txn'
+      ? { revision: written.revision, succeeded: inner.succeeded, results: inner.results }
+      : CONFLICT;
+  }
+
+  /**
+   * Reads the keys of the extended puts. A bound counts only in a branch that runs, so a request with bounds also gets a dry run, which finds
+   * the operations that its conditions reach.
+   */
+  async #read(): Promise<{
+    readonly present: ReadonlyMap<Operation, KeyValue | undefined>;
+    readonly reached: readonly Operation[];
+  }> {
+    const success: Operation[] = this.#keys.map((key) => ({ requestRange: { key } }));
+    if (boundedIn(this.#request).length > 0) {
+      const harmless = { requestRange: { key: this.#keys[0], countOnly: true } };
+      // The caller's own read of a future revision fails here, and is so never taken for a trap().
+      success.push({ requestTxn: replaced(this.#request, (one) => (one.requestRange?.revision ? one : harmless)) });
+    }
+    const { results } = await this.#backend.txn({ success }, this.left());
+    const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
+    const reached: Operation[] = [];
+    completed([{ requestTxn: this.#request }], results.slice(this.#keys.length), new Map(), reached);
+    return { present: new Map(this.#extended.map((one, at) => [one, found[at]])), reached };
+  }
+
+  /** An increment, append or merge of an existing key keeps the key's lease. */
+  async #plain(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
+    const { key, prevKv, ttlMs = 0 } = put;
+    if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
+    if (ttlMs > 0 && !this.#unused.has(ttlMs))
+      this.#unused.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.left() })).id);
+    return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unused.get(ttlMs) } };
+  }
+
+  /** Returns the puts of the note, each with the computed value at its end. */
+  #copies(values: ReadonlyMap<Operation, Uint8Array | undefined>): Map<Operation, Operation> {
+    const copies = new Map<Operation, Operation>();
+    const noted = this.#note && values.get(this.#note.of);
+    if (noted === undefined) return copies;
+    for (const copy of this.#note?.in ?? []) {
+      const { value = new Uint8Array(0), ...put } = copy.requestPut ?? {};
+      const joined = new Uint8Array(value.length + noted.length);
+      joined.set(value);
+      joined.set(noted, value.length);
+      copies.set(copy, { requestPut: { ...put, value: joined } });
+    }
+    return copies;
+  }
+}
