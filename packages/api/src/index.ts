@@ -38,7 +38,7 @@ export type {
 } from './recipes/queue/options.js';
 export type { QueueWorker } from './recipes/queue/presence.js';
 export type { FailedJob, Queue } from './recipes/queue/queue.js';
-export type { RateLimitOptions, RateLimitResult } from './recipes/rate-limit.js';
+export type { FixedWindowOptions, RateLimitOptions, RateLimitResult } from './recipes/rate-limit/options.js';
 export type { Run, ScheduleOptions } from './recipes/schedule/options.js';
 export type { Schedule, ScheduleStatus } from './recipes/schedule/schedule.js';
 export type { EndedRun, ScheduleProcess, StartedRun } from './recipes/schedule/state.js';
@@ -83,6 +83,7 @@ export {
   type Comparison,
   type Conditions,
   type DeleteSettings,
+  type IncrementSettings,
   type JsonPatch,
   type Operations,
   op,

@@ -20,7 +20,8 @@ import { during, type Lock, type LockedWork, type LockOptions, lock } from './re
 import type { QueueOptions } from './recipes/queue/options.js';
 import { Queue } from './recipes/queue/queue.js';
 import { type QueuesOptions, queues } from './recipes/queue/registry.js';
-import { type RateLimitOptions, type RateLimitResult, rateLimit } from './recipes/rate-limit.js';
+import type { FixedWindowOptions, RateLimitOptions, RateLimitResult } from './recipes/rate-limit/options.js';
+import { rateLimit } from './recipes/rate-limit/rate-limit.js';
 import type { Run, ScheduleOptions } from './recipes/schedule/options.js';
 import { Schedule, type SchedulesOptions, schedules } from './recipes/schedule/schedule.js';
 import { schedule } from './recipes/schedule/scheduler.js';
@@ -156,8 +157,11 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     return await queues(this, options);
   }
 
-  /** Allows `count` calls in `perMs` milliseconds, counted over all processes. Prefer `algorithm: 'token-bucket'`, whose size is constant. */
-  async rateLimit(name: string, options: RateLimitOptions): Promise<RateLimitResult> {
+  /**
+   * Allows `count` calls in `perMs` milliseconds, or until the time `resetAt`, counted over all processes. With `perMs`, prefer
+   * `algorithm: 'token-bucket'`, whose size is constant.
+   */
+  async rateLimit(name: string, options: RateLimitOptions | FixedWindowOptions): Promise<RateLimitResult> {
     return await rateLimit(this, name, options);
   }
 

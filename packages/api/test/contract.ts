@@ -4,6 +4,7 @@ import { after, before, describe, test } from 'node:test';
 import { op, type Store, StoreError, type TxnResult, when } from '@quorate/api';
 import type { MovableClock } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
+import { testBounds } from './bounds-contract.js';
 import { type Opened, type StoreKind } from './stores.js';
 import { testTransactions } from './transact-contract.js';
 
@@ -77,6 +78,7 @@ export function testContract(kind: StoreKind): void {
     });
 
     testTransactions(() => opened);
+    testBounds(() => opened);
 
     test('ranges and scans', async () => {
       for (const digit of '31542') await store.kv.put(`app/r/${digit}`, digit);

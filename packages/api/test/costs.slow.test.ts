@@ -17,6 +17,8 @@ type Rows = Row[];
 
 const lineOf = ([name, cost]: Row): string => `| ${[name, ...cost].join(' | ')} |\n`;
 
+const RESET_AT = Date.now() + HOUR_MS;
+
 /** Each call finds VALUE at the key `a`. */
 const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> = {
   '`kv.get()`': ({ kv }) => kv.get('a'),
@@ -28,6 +30,7 @@ const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> =
   '`kv.put()` with `once`': ({ kv }, round) => kv.put('a', VALUE, { once: String(round) }),
   '`kv.create()`': ({ kv }, round) => kv.create(`new/${round}`, VALUE),
   '`kv.increment()`': ({ kv }) => kv.increment('count'),
+  '`kv.increment()` with `max`': ({ kv }) => kv.increment('count', { max: 1_000 }),
   '`kv.delete()`': ({ kv }) => kv.delete('a'),
   '`txn()` with only a condition': (store) => store.txn().when(when.exists('a')).commit(),
   '`txn()` with a condition and a put': (store) => store.txn().when(when.exists('a')).do(op.put('a', VALUE)).commit(),
@@ -42,6 +45,8 @@ const CALLS: Record<string, (store: Store, round: number) => Promise<unknown>> =
   '`lock()` with its release': (store) => store.lock('lock', () => {}),
   '`semaphore()` with its release': async (store) => (await store.semaphore('slots', { count: 2 })).release(),
   '`rateLimit()`': (store) => store.rateLimit('limit', { count: 100, perMs: HOUR_MS }),
+  '`rateLimit()` with `resetAt`': (store) => store.rateLimit('quota', { count: 100, resetAt: RESET_AT }),
+  '`rateLimit()` with `resetAt`, refused again': (store) => store.rateLimit('used', { count: 1, resetAt: RESET_AT }),
 };
 
 /** The ways in which a handler ends, with the options of its queue. */
@@ -74,6 +79,7 @@ async function lowest(name: string, measure: (round: number) => Promise<Cost>): 
 
 async function callRows(t: TestContext): Promise<Rows> {
   const [meter, rows] = [await CostMeter.start(t), [] as Rows];
+  await meter.store.rateLimit('used', { count: 1, resetAt: RESET_AT });
   for (const [name, call] of Object.entries(CALLS)) {
     const measure = async (round: number): Promise<Cost> => {
       await meter.store.kv.put('a', JSON_VALUE);

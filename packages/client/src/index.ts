@@ -15,6 +15,8 @@ export type {
   FailedAttempt,
   FailedJob,
   Fence,
+  FixedWindowOptions,
+  IncrementSettings,
   Initial,
   Job,
   JobErrorOptions,

@@ -93,42 +93,6 @@ export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
   return oneMs !== otherMs && isRound(oneMs) && isRound(otherMs);
 }
 
-/** Most milliseconds by which the clocks and delays of a countdown's callers may differ. */
-const SKEW_MS_MAX = 5_000;
-
-/** Most milliseconds between the checks of one call that has two limits. */
-const TOGETHER_MS_MAX = 1_000;
-
-/** Whether two periods differ by less than a fifth, as the early steps of a countdown do. */
-export function arePeriodsNear(oneMs: number, otherMs: number): boolean {
-  return Math.abs(oneMs - otherMs) * 5 < Math.max(oneMs, otherMs);
-}
-
-/**
- * Whether a check looks like the second of two fixed limits: its period differs from the earlier check's by a fifth or more, although
- * hardly any time has passed. A countdown can look so only at its last four steps.
- */
-export function isSecondLimit(periodMs: number, earlierMs: number, passedMs: number): boolean {
-  const gapMs = Math.abs(earlierMs - periodMs);
-  return !arePeriodsNear(periodMs, earlierMs) && passedMs < Math.min(TOGETHER_MS_MAX, gapMs / 4);
-}
-
-function commonDivisor(one: number, other: number): number {
-  return other === 0 ? one : commonDivisor(other, one % other);
-}
-
-/**
- * Whether `periodMs` may be a later value of a countdown, such as the whole seconds until the next minute. Earlier calls with the same
- * count had `earlierMs`, of which `leftMs` is left. The countdown's step is unknown, but divides both periods.
- */
-export function continuesCountdown(periodMs: number, earlierMs: number, leftMs: number): boolean {
-  if (isSecondLimit(periodMs, earlierMs, earlierMs - leftMs)) return false;
-  const skewMs = Math.min(SKEW_MS_MAX, periodMs / 2, earlierMs / 2);
-  return (
-    periodMs <= earlierMs + skewMs && leftMs > 0 && leftMs <= periodMs + commonDivisor(earlierMs, periodMs) + skewMs
-  );
-}
-
 /** Selects the keys of all periodPrefix() of a name. The range ends at ':', the character after '9'. */
 export function periodsRange(prefix: string): { readonly from: string; readonly to: string } {
   return { from: `${prefix}@0`, to: `${prefix}@:` };

@@ -12,6 +12,8 @@ export type {
   FailedAttempt,
   FailedJob,
   Fence,
+  FixedWindowOptions,
+  IncrementSettings,
   Initial,
   Job,
   JobErrorOptions,

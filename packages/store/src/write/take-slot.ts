@@ -26,7 +26,7 @@ const COUNT_BITS = 10n;
 const COUNT_MODULUS = 1_021;
 
 /**
- * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-periods.ts. A slot's value
+ * Makes the lease id of a slot or a bucket from a random one. The id records the limit's count for limit-countdowns.ts. A slot's value
  * cannot, because members of every release must compute the same value, whereas the id comes with the command.
  */
 export function slotLease(random: LeaseId, count: number): LeaseId {

@@ -1,5 +1,6 @@
 /** Warnings of calls in a transaction's function that are probably wrong. They are no errors, because a program may mean them. */
 import { textOfId } from '../../common/key-texts.js';
+import { warnOfMistake } from '../../common/warnings.js';
 import type { Backend, KeyValue } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { hasLifetime, type PutSettings } from '../../store/operations.js';
@@ -27,10 +28,7 @@ export function warnOf(backend: Backend, slip: Slip, id: string = ''): void {
   const known = warned.get(backend) ?? new Set();
   if (known.has(slip)) return;
   warned.set(backend, known.add(slip));
-  const text = `a transaction's function ${SLIPS[slip](textOfId(id))}`;
-  // oxlint-disable-next-line no-console -- a browser has no other place for a warning
-  if (globalThis.process?.emitWarning === undefined) console.warn(text);
-  else process.emitWarning(text, { code: 'QUORATE_TRANSACTION' });
+  warnOfMistake('QUORATE_TRANSACTION', `a transaction's function ${SLIPS[slip](textOfId(id))}`);
 }
 
 /** Turns off a store's warnings, for the simulator. */

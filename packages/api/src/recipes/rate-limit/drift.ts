@@ -1,0 +1,43 @@
+/** Warns of a limit whose `perMs` or `resetAt` is computed anew for each call. */
+import { warnOfMistake } from '../../common/warnings.js';
+
+/** Most names whose values are remembered. */
+const NAMES_MAX = 1_000;
+
+/** For each option, the number of values of one name that causes the warning. A name may have a period for each unit of time. */
+const DRIFTS = {
+  perMs: {
+    values: 8,
+    advice:
+      'so it may allow too many calls, or hold up the other limits of that name. For a count until a certain time, such as midnight, pass resetAt instead of perMs',
+  },
+  resetAt: {
+    values: 4,
+    advice:
+      'and each has a count of its own, so it may never refuse a call. Pass the same time until it has come, such as the next full hour, or use perMs',
+  },
+} as const;
+
+export class Drift {
+  readonly #option: keyof typeof DRIFTS;
+  /** The values that each name has had. Undefined after the warning. */
+  #values: Map<string, readonly number[]> | undefined = new Map();
+
+  constructor(option: keyof typeof DRIFTS) {
+    this.#option = option;
+  }
+
+  /** Earlier values up to `endedMs` no longer count. */
+  note(name: string, valueMs: number, endedMs: number = 0): void {
+    const known = this.#values?.get(name) ?? [];
+    if (this.#values === undefined || known.includes(valueMs)) return;
+    if (known.length === 0 && this.#values.size >= NAMES_MAX) this.#values.clear();
+    const values = [...known.filter((earlierMs) => earlierMs > endedMs), valueMs];
+    this.#values.set(name, values);
+    const drift = DRIFTS[this.#option];
+    if (values.length < drift.values) return;
+    this.#values = undefined;
+    const text = `the rate limit ${JSON.stringify(name)} keeps getting a new ${this.#option}, ${drift.advice}`;
+    warnOfMistake('QUORATE_RATE_LIMIT', text);
+  }
+}

@@ -1,0 +1,167 @@
+/** A sliding window at a store that cannot check one: the client reads the slots, and takes one by compare-and-set. */
+import { arePeriodsApart, periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
+import type { CallOptions } from '../../arguments/call-options.js';
+import { textOf } from '../../arguments/values.js';
+import type { Bounds } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import type { Condition, KeyValue } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { op, when } from '../../store/operations.js';
+import { isCountdown, periodOf, slotValue } from './countdowns.js';
+import type { RateLimitResult } from './options.js';
+
+/**
+ * Maximum number of occupied slots (one key per recent call) that a rate limit check fetches in its first read. Further slots are only
+ * counted, unless the check turns out to need them all.
+ */
+const LISTED_MAX = 64;
+/**
+ * While at most this fraction of a rate limit's slots is occupied, a check just tries a random slot. That is cheaper than fetching all
+ * slots to find a free one.
+ */
+const SPARSE = 0.75;
+
+/** Checks a limit with etcd's own requests. The cost grows with the number of occupied slots and of callers. */
+export async function checkHere(
+  store: BasicStore,
+  prefix: string,
+  count: number,
+  ttlMs: number,
+  left: () => Bounds,
+): Promise<RateLimitResult> {
+  for (;;) {
+    const { window, condition, beside = [] } = await windowOf(store, prefix, count, ttlMs, left);
+    // Ignore the slots that are left over from a time when the limit was higher.
+    const taken = window.slots.filter(({ number }) => number < count);
+    const free = count - taken.length - window.unlisted;
+    if (free === 0) return { allowed: false, remaining: 0, retryAfterMs: await untilFree(store, taken, left()) };
+    // Pick a random slot, leaving out those known to be occupied. The randomness makes collisions between concurrent callers rare.
+    // In an empty window callers must collide, so that only one period gets these keys.
+    let slot = window.slots.length === 0 ? 0 : Math.floor(store.random() * (count - taken.length));
+    for (const occupied of taken.map(({ number }) => number).toSorted((one, other) => one - other)) {
+      if (occupied <= slot) slot += 1;
+    }
+    const value = await slotValue(store, beside, count, ttlMs, left());
+    const isTaken = await take(store, `${window.prefix}${slot}`, value, ttlMs, condition, left());
+    if (isTaken) return { allowed: true, remaining: free - 1, retryAfterMs: 0 };
+  }
+}
+
+interface SlidingWindow {
+  readonly prefix: string;
+  readonly slots: readonly (KeyValue & { readonly number: number })[];
+  /** Number of further slots, which were only counted. */
+  readonly unlisted: number;
+}
+
+/** Selects the keys that have a digit after the prefix. The range ends at ':', the character after '9' in ASCII. */
+function slotRange(prefix: string): { readonly from: string; readonly to: string } {
+  return { from: `${prefix}0`, to: `${prefix}:` };
+}
+
+async function readWindow(
+  store: BasicStore,
+  prefix: string,
+  count: number,
+  left: () => Bounds,
+): Promise<SlidingWindow> {
+  let read = await store.kv.range({ ...slotRange(prefix), limit: LISTED_MAX, ...left() });
+  const isSparse = read.count <= count * SPARSE && read.keyValues.every((found) => numberOf(prefix, found) < count);
+  if (read.count > LISTED_MAX && !isSparse) read = await store.kv.range({ ...slotRange(prefix), ...left() });
+  return { prefix, slots: slotsAmong(read.keyValues, prefix), unlisted: read.count - read.keyValues.length };
+}
+
+/** The keys of a rate limit with a nested name, such as `a/1` inside `a`, parse as NaN. */
+function numberOf(prefix: string, { key }: KeyValue): number {
+  return Number(textOf(key).slice(prefix.length));
+}
+
+function slotsAmong(keyValues: readonly KeyValue[], prefix: string): SlidingWindow['slots'] {
+  return keyValues
+    .map((found) => ({ ...found, number: numberOf(prefix, found) }))
+    .filter(({ key, number }) => number >= 0 && textOf(key).startsWith(prefix));
+}
+
+function remains({ key, value }: KeyValue): Condition {
+  return when.value(key, '=', value);
+}
+
+interface ChosenWindow {
+  readonly window: SlidingWindow;
+  /** The condition under which the choice still holds. */
+  readonly condition: Condition;
+  /** Slots of all the name's periods, if the window is the period's own. */
+  readonly beside?: readonly KeyValue[];
+}
+
+/** Finds the window of a period. */
+async function windowOf(
+  store: BasicStore,
+  prefix: string,
+  count: number,
+  ttlMs: number,
+  left: () => Bounds,
+): Promise<ChosenWindow> {
+  const plain = await readWindow(store, prefix, count, left);
+  const [first] = plain.slots;
+  // The empty slots of the oldest clients count for any period.
+  if (first !== undefined && !arePeriodsApart(periodOf(first) || ttlMs, ttlMs))
+    return { window: plain, condition: remains(first) };
+  const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...left() });
+  const read = async (at: string): Promise<SlidingWindow> =>
+    others.count > LISTED_MAX
+      ? await readWindow(store, at, count, left)
+      : { prefix: at, slots: slotsAmong(others.keyValues, at), unlisted: 0 };
+  const own = await read(periodPrefix(prefix, ttlMs));
+  const beside = [...plain.slots, ...others.keyValues];
+  const [ownFirst] = own.slots;
+  if (ownFirst !== undefined) return { window: own, condition: remains(ownFirst), beside };
+  for (const at of new Set([
+    prefix,
+    ...others.keyValues.flatMap(({ key }) => periodPrefixIn(prefix, textOf(key)) ?? []),
+  ])) {
+    const slots = at === prefix ? plain.slots : slotsAmong(others.keyValues, at);
+    if (slots[0] !== undefined && (await isCountdown(store, slots, count, ttlMs, left())))
+      return { window: at === prefix ? plain : await read(at), condition: remains(slots[0]) };
+  }
+  if (first !== undefined) return { window: own, condition: remains(first), beside };
+  return { window: plain, condition: when.createRevision(slotRange(own.prefix), '=', 0) };
+}
+
+/** Estimates the milliseconds until the rate limit allows another call, which is when the oldest occupied slot expires. */
+async function untilFree(store: BasicStore, taken: readonly KeyValue[], call: CallOptions): Promise<number> {
+  const oldest = taken.reduce((one, other) => (one.createRevision <= other.createRevision ? one : other));
+  const { remainingSeconds, grantedSeconds } = await store.leases.timeToLive(oldest.lease, call);
+  // Add a second, because the store rounds the remaining TTL down.
+  const roundedMs = (Math.max(0, remainingSeconds) + 1) * 1000;
+  const ttlMs = periodOf(oldest);
+  // Cap the rounded wait at the slot's exact TTL, which is stored as the key's value. The cap does not apply in two cases:
+  // - The value is empty, because an older release wrote the key.
+  // - etcd granted a longer lease than requested.
+  const isTtlKnown = ttlMs > 0 && grantedSeconds <= Math.ceil(ttlMs / 1000);
+  return isTtlKnown ? Math.min(roundedMs, ttlMs) : roundedMs;
+}
+
+/** Occupies a slot for `ttlMs`. Returns false if another caller took the slot first, or if the condition is false. */
+async function take(
+  store: BasicStore,
+  key: string,
+  value: string,
+  ttlMs: number,
+  condition: Condition,
+  call: CallOptions,
+): Promise<boolean> {
+  try {
+    const { succeeded } = await store
+      .txn()
+      .when(when.absent(key), condition)
+      .do(op.put(key, value, { ttlMs }))
+      .commit(call);
+    return succeeded;
+  } catch (error) {
+    // Treat a missing lease as a failed attempt. On etcd, the key's lease is granted in a separate request and can expire before the put
+    // arrives.
+    if (!(error instanceof StoreError) || error.code !== 'lease-not-found') throw error;
+    return false;
+  }
+}

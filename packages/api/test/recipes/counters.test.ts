@@ -1,0 +1,208 @@
+/** Tests bounded increments, quotas and hot keys on the virtual clock. bounds-contract.ts has what holds at every store. */
+import assert from 'node:assert/strict';
+import { type TestContext, test } from 'node:test';
+import { type Backend, op, type Store, type StoreError, Writes, when } from '@quorate/api';
+import { pause } from '@quorate/api/common/clock';
+import { StoreError as Refusal } from '@quorate/api/common/errors';
+import { BasicStore } from '@quorate/api/store/basic-store';
+import { boundedIn } from '@quorate/api/store/bounded-increments';
+import { type TestStore, testStore } from '@quorate/replica/test-store';
+
+const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
+const MIDNIGHT_MS = Date.UTC(2030, 0, 2);
+
+async function settled<Result>({ clock }: TestStore, work: Promise<Result>): Promise<Result> {
+  const over = work.then(() => true);
+  while (!(await Promise.race([over, clock.advance(1_000)])));
+  return await work;
+}
+
+/** Starts calls at a steady rate, and returns `ok` or the error's code for each. */
+async function offer({ clock }: Store, calls: number, forMs: number, call: (at: number) => Promise<unknown>) {
+  const endings: Promise<string>[] = [];
+  for (let at = 0; at < calls; at++) {
+    endings.push(
+      call(at).then(
+        () => 'ok',
+        (error: StoreError) => error.code,
+      ),
+    );
+    await pause(clock, forMs / calls);
+  }
+  return await Promise.all(endings);
+}
+
+function countOf(endings: readonly string[], ending: string): number {
+  return endings.filter((one) => one === ending).length;
+}
+
+function warningsOf(t: TestContext): () => string[] {
+  const { mock } = t.mock.method(process, 'emitWarning', () => {});
+  return () => mock.calls.map(({ arguments: [text] }) => String(text));
+}
+
+test('a process five times as far away sells its share of a stock, and meets no contention', async () => {
+  await using store = testStore();
+  await store.kv.put('stock', '300');
+  const sales = [10, 10, 10, 50].map((delayMs, process) => {
+    const own = store.another({ delayMs });
+    return offer(own, 150, 2_000, (at) =>
+      own.transact(async (tx) => {
+        if (await tx.get(`orders/${process}-${at}`)) return;
+        tx.put(`orders/${process}-${at}`, '');
+        tx.do(op.increment('stock', -1, { min: 0 }));
+      }),
+    );
+  });
+  const endings = await settled(store, Promise.all(sales));
+  assert.deepEqual([countOf(endings.flat(), 'ok'), countOf(endings.flat(), 'out-of-bounds')], [300, 300]);
+  assert.ok(countOf(endings[3] ?? [], 'ok') >= 60, `the far process has sold ${countOf(endings[3] ?? [], 'ok')}`);
+  assert.equal((await store.kv.range({ prefix: 'orders/' })).count, 300);
+});
+
+test("a refused bound fails the attempt of a job, and writes nothing of the job's completion", async () => {
+  await using store = testStore();
+  const queue = store.queue('tickets', { retryAfterMs: 1_000 });
+  const { id } = await queue.add('');
+  void queue.work((_, { completion }) => completion.do(op.put('order', ''), op.increment('stock', -1, { min: 0 })), {
+    onFailure: () => {},
+  });
+  await store.clock.advance(500);
+  const { state, error } = (await queue.get(id)) ?? {};
+  assert.deepEqual([state, await store.kv.get('order')], ['delayed', undefined]);
+  assert.match(error ?? '', /stock would fall below its min/);
+  await store.kv.put('stock', '1');
+  await store.clock.advance(2_000);
+  assert.deepEqual([await queue.get(id), String((await store.kv.get('stock'))?.value)], [undefined, '0']);
+});
+
+test('at an older cluster, a bound holds although its branch is chosen only after the read', async () => {
+  await using store = testStore();
+  const backend = BasicStore.backendOf(store);
+  const older: Backend = {
+    ...backend,
+    async txn(request, call) {
+      if (boundedIn(request).length > 0)
+        throw new Refusal('configuration-refused', 'rejected', 'this needs cluster version 9');
+      const result = await backend.txn(request, call);
+      if ((await store.kv.get('open')) === undefined) await store.kv.put('open', '');
+      return result;
+    },
+  };
+  const sale = { compare: [when.exists('open')], success: [op.increment('stock', -1, { min: 0 })], failure: [] };
+  await assert.rejects(new Writes(older, store.leases).run(sale, {}), { code: 'out-of-bounds', key: 'stock' });
+  assert.equal(await store.kv.get('stock'), undefined);
+});
+
+test('a daily quota shares nothing with the other limits of its name, and starts afresh at midnight', async (t) => {
+  const warnings = warningsOf(t);
+  await using store = testStore({ startDate: new Date(MIDNIGHT_MS - DAY_MS) });
+  const allowed: number[] = [];
+  for (let hour = 0; hour < 6 * 24; hour++) {
+    const day = Math.floor(hour / 24);
+    assert.equal((await store.rateLimit('shop', { count: 10, perMs: 1_000 })).allowed, true);
+    const quota = await store.rateLimit('shop', { count: 10, resetAt: MIDNIGHT_MS + day * DAY_MS });
+    assert.equal(quota.retryAfterMs, quota.allowed ? 0 : (24 - (hour % 24)) * HOUR_MS);
+    allowed[day] = (allowed[day] ?? 0) + Number(quota.allowed);
+    await store.clock.advance(HOUR_MS);
+  }
+  assert.deepEqual([allowed, warnings()], [Array(6).fill(10), []]);
+  await store.clock.advance(3 * MINUTE_MS);
+  assert.equal((await store.kv.range()).count, 0);
+});
+
+test('a process that is late at midnight gets neither a fresh count nor an error', async () => {
+  await using store = testStore({ startDate: new Date(MIDNIGHT_MS - HOUR_MS) });
+  const check = (own: Store) => own.rateLimit('shop', { count: 1, resetAt: MIDNIGHT_MS });
+  await check(store);
+  await store.clock.advance(HOUR_MS + MINUTE_MS);
+  assert.deepEqual(await check(store.another()), { allowed: false, remaining: 0, retryAfterMs: 1 });
+  await store.clock.advance(1);
+  await assert.rejects(check(store), {
+    kind: 'invalid',
+    message: /resetAt is 2030-01-02T00:00:00.000Z, and it is now/,
+  });
+});
+
+test('checks that share a request keep their own counts, and a reset by deletion takes effect at once', async () => {
+  await using store = testStore();
+  const resetAt = store.clock.dateMs() + HOUR_MS;
+  const check = (name: string, count: number) => store.rateLimit(name, { count, resetAt });
+  const results = await Promise.all([1, 3, 2, 5, 3, 4, 4].flatMap((count) => [check('a', count), check('b', 100)]));
+  const shown = results.map(({ allowed, remaining }) => (allowed ? remaining : '-'));
+  assert.equal(shown.join(' '), '0 99 1 98 - 97 2 96 - 95 0 94 - 93');
+  await store.kv.deleteRange({ prefix: 'quorate/limits/a/' });
+  assert.equal((await check('a', 4)).remaining, 3);
+});
+
+test('a wrong resetAt gets an error that says what is allowed', async () => {
+  await using store = testStore();
+  const nowMs = store.clock.dateMs();
+  for (const resetAt of ['2040-01-01', new Date(Number.NaN), Infinity, null, nowMs * 1_000, nowMs / 1_000, HOUR_MS])
+    await assert.rejects(store.rateLimit('a', { count: 1, resetAt: resetAt as never }), {
+      kind: 'invalid',
+      message: /^resetAt is .*allowed: .*since 1970/,
+    });
+  for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }])
+    await assert.rejects(store.rateLimit('a', { count: 1, resetAt: nowMs, ...other }), /either resetAt, or perMs/);
+});
+
+test('a period or a reset time that keeps changing causes one warning', async (t) => {
+  const warnings = warningsOf(t);
+  await using store = testStore();
+  for (let call = 0; call < 30; call++) {
+    for (const perMs of [1_000, 10_000, MINUTE_MS, HOUR_MS, DAY_MS])
+      await store.rateLimit('fixed', { count: 5, perMs });
+    await store.rateLimit(`user-${call}`, { count: 5, perMs: HOUR_MS + call });
+    await store.rateLimit(`user-${call}`, { count: 5, resetAt: store.clock.dateMs() + HOUR_MS + call });
+  }
+  assert.deepEqual(warnings(), []);
+  for (let call = 0; call < 30; call++) {
+    await store.rateLimit('countdown', { count: 5, perMs: DAY_MS - (store.clock.dateMs() % DAY_MS) });
+    await store.rateLimit('sliding', { count: 5, resetAt: store.clock.dateMs() + HOUR_MS });
+    await store.clock.advance(1_000);
+  }
+  assert.equal(warnings().length, 2);
+  assert.match(warnings().join('\n'), /"sliding" keeps getting a new resetAt.*\n.*"countdown" .* pass resetAt/);
+});
+
+test('a transaction that reads a hot key among others, one after another, still commits', async () => {
+  await using store = testStore();
+  const [writer, reader] = [store.another({ delayMs: 10 }), store.another({ delayMs: 10 })];
+  const writing = offer(writer, 300, 15_000, () => writer.kv.increment('event'));
+  const paying = offer(reader, 10, 3_000, (at) =>
+    reader.transact(async (tx) => {
+      for (const key of [`payments/${at}`, 'prices', 'event', 'account', 'tax']) await tx.get(key);
+      tx.put(`payments/${at}`, 'paid');
+    }),
+  );
+  const [payments] = await settled(store, Promise.all([paying, writing]));
+  assert.equal(countOf(payments, 'ok'), 10);
+});
+
+test('a repeated run may read other keys than the first, and gets its own copy of each value', async (t) => {
+  warningsOf(t);
+  await using store = testStore();
+  await store.txn().do(op.put('a', 'a'), op.put('b', 'b'), op.put('c', 'c')).commit();
+  const { kv } = store.another();
+  let runs = 0;
+  const seen = await store.transact(async (tx) => {
+    tx.put('result', '');
+    if (++runs === 1) return void (await tx.getMany(['a', 'b']).then(() => kv.put('a', 'A')));
+    const found = await tx.getMany(['c', 'a', 'missing', 'a']);
+    found[1]?.value.fill('!');
+    await kv.put('b', 'unread, so no conflict');
+    return [...found, await tx.get('a')].map((one) => String(one?.value ?? '-')).join('');
+  });
+  assert.deepEqual([runs, seen], [2, 'c!-AA']);
+});
+
+test('updates without a deadline all commit after a rush, and do not shut transactions out', async () => {
+  await using store = testStore({ delayMs: 80 });
+  const stock = store.value('stock').json({ initial: 0 });
+  const rush = offer(store, 150, 5_000, () => stock.update((old) => old + 1));
+  await store.clock.advance(6_000);
+  const later = offer(store, 5, 5_000, () => store.transact((tx) => tx.update(stock, (old) => old + 1)));
+  const [updates, transactions] = await settled(store, Promise.all([rush, later]));
+  assert.deepEqual([countOf(updates, 'ok'), countOf(transactions, 'ok')], [150, 5]);
+});
