@@ -1,7 +1,22 @@
-/** Mutants that break leases, watches and locks. */
+/** Mutants that break leases, watches, locks and the bounds of counters. */
 import { inReplica, inServer, inStore, type Mutant, replicaTest, serverTest, storeTest } from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [
+  {
+    bug: 'own',
+    name: 'bound-ignored',
+    planted: 'store: an increment passes its bound',
+    kind: 'safety',
+    edits: [inStore('write/writer', '!isWithin(bounds, updated)', 'false')],
+  },
+  {
+    bug: 'own',
+    name: 'refused-bound-keeps-writes',
+    planted: 'store: the writes before a refused increment stay',
+    kind: 'safety',
+    edits: [inStore('write/writer', 'this.#mayFail ||= operation.update?.bounds !== undefined;', '')],
+    recipe: 'counter',
+  },
   {
     bug: 'B71',
     name: 'lease-ends-by-name',

@@ -4,9 +4,52 @@ import { require } from '../checks/violation.js';
 import type { Crew, ProgramEnvironment } from './crew.js';
 import { entriesOf } from './judges.js';
 
-/** Checks that each acknowledged increment is applied exactly once, and that each unacknowledged increment is applied at most once. */
+/** Number of seats that each show sells. */
+const SEATS = 3;
+/** Number of buyers of each show. */
+const BUYERS = 5;
+
+/** Sells seats with bounded increments. Each seat must have its order, and a refusal must mean that the show is sold out. */
+function sale(): { buy(store: Store): Promise<void>; judge: NonNullable<Crew['judge']> } {
+  const endings = new Map<string, 'sold' | 'refused'>();
+  let buyers = 0;
+  return {
+    async buy(store) {
+      const show = Math.floor(buyers / BUYERS);
+      const order = `orders/${show}/${buyers++}`;
+      const selling = store.txn().do(op.put(order, ''), op.increment(`seats/${show}/`, 1, { max: SEATS }));
+      try {
+        await selling.commit();
+        endings.set(order, 'sold');
+      } catch (error) {
+        if (!(error instanceof StoreError) || error.code !== 'out-of-bounds') throw error;
+        require(error.key === `seats/${show}/`, 'counter', () => `${order} was refused for ${error.key}`);
+        endings.set(order, 'refused');
+      }
+    },
+    judge(state) {
+      for (let show = 0; show * BUYERS < buyers; show++) {
+        const orders = entriesOf(state, `orders/${show}/`).map(({ name }) => `orders/${show}/${name}`);
+        const seats = Number(entriesOf(state, `seats/${show}/`)[0]?.text ?? 0);
+        const evidence = (): string => `show ${show} has sold ${seats} of ${SEATS} seats, to ${orders.join()}`;
+        require(seats === orders.length && seats <= SEATS, 'counter', evidence);
+        for (const [order, ending] of endings) {
+          if (!order.startsWith(`orders/${show}/`)) continue;
+          const isRight = ending === 'sold' ? orders.includes(order) : !orders.includes(order) && seats === SEATS;
+          require(isRight, 'counter', () => `${order} was ${ending}, but ${evidence()}`);
+        }
+      }
+    },
+  };
+}
+
+/**
+ * Checks that each acknowledged increment is applied exactly once, that each unacknowledged increment is applied at most once, and that
+ * no increment passes its bound.
+ */
 export function counter(setting: ProgramEnvironment): Crew {
   let [sure, unsure] = [0, 0];
+  const seats = sale();
   return {
     processes: 4,
     program: async (store) => {
@@ -16,8 +59,10 @@ export function counter(setting: ProgramEnvironment): Crew {
       await store.kv.increment('n', { by });
       unsure -= by;
       sure += by;
+      await seats.buy(store);
     },
     judge: (state) => {
+      seats.judge(state);
       const total = Number(entriesOf(state, 'n')[0]?.text ?? 0);
       const isRight = total >= sure && total <= sure + unsure;
       require(isRight, 'counter', () => `${total}, and ${sure} to ${sure + unsure} were added`);

@@ -90,7 +90,7 @@ export class QuestionDrawer {
     return putOf(key, value, { lease, returnPrevious });
   }
 
-  /** Returns a put with a server-computed value (increment, append or merge), a TTL, or both. */
+  /** Returns a put with a server-computed value (increment, append or merge), a TTL, or both. Half of the increments have bounds. */
   #update(key: Key): Operation {
     const random = this.#random;
     const [computation, text] = random.pick([
@@ -101,7 +101,9 @@ export class QuestionDrawer {
     ] as const);
     const ttlMs = computation === undefined || random.chance(0.3) ? 1 + random.integer(TTL_MS_MAX) : 0;
     const lease = ttlMs === 0 ? NO_LEASE : FIRST_OWN_LEASE + BigInt(random.integer(OWN_LEASES));
-    return putOf(key, encoder.encode(text), { lease, update: { computation, ttlMs } });
+    const isBounded = computation === 'increment' && this.#known.revision % 2 === 0;
+    const update = { computation, ttlMs, ...(isBounded && { bounds: { min: 0, max: this.#known.revision % 8 } }) };
+    return putOf(key, encoder.encode(text), { lease, update });
   }
 
   delete(): Operation {
