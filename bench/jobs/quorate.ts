@@ -33,6 +33,8 @@ function jobsOn(store: Store, another?: () => Promise<Store>): Jobs {
     write: (key) => store.kv.put(key, JSON.stringify(PAYLOAD), { ttlMs: TTL_MS }),
     lockAndRelease: (name) => store.lock(name, () => {}),
     limit: (name, count) => store.rateLimit(name, { count, perMs: WINDOW_MS }),
+    fixedWindow: (name, count) =>
+      store.rateLimit(name, { count, resetAt: (Math.floor(Date.now() / WINDOW_MS) + 1) * WINDOW_MS }),
     queue(name) {
       const queue = store.queue(name);
       return Promise.resolve({

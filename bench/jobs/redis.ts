@@ -12,7 +12,9 @@ type Closable = { close(): Promise<void> };
 
 /** The little that this file uses of each library. */
 interface Libraries {
-  ioredis: new (options: object) => Record<'get' | 'set', (...given: unknown[]) => Promise<unknown>>;
+  ioredis: new (
+    options: object,
+  ) => Record<'get' | 'set' | 'script' | 'evalsha' | 'dbsize', (...given: unknown[]) => Promise<unknown>>;
   redlock: new (
     clients: object[],
     options: object,
@@ -67,26 +69,35 @@ export async function startRedis(
   return { pid: server.pid ?? 0, stop };
 }
 
+function connectionTo(port: number): object {
+  return { host: '127.0.0.1', port, maxRetriesPerRequest: null };
+}
+
+export function redisClient(port: number): InstanceType<Libraries['ioredis']> {
+  return new (library('ioredis'))(connectionTo(port));
+}
+
 export function redis(port: number): Jobs {
-  const connection = { host: '127.0.0.1', port, maxRetriesPerRequest: null };
-  const client = new (library('ioredis'))(connection);
+  const client = redisClient(port);
   // Redlock polls. Its default pause of 200 ms would measure only that pause.
   const locks = new (library('redlock'))([client], { retryCount: -1, retryDelay: 1, retryJitter: 1 });
   const { RateLimiterRedis } = library('rate-limiter-flexible');
   const limiters: Record<number, Limiter> = {};
+  const limit: Jobs['limit'] = (name, points) => {
+    limiters[points] ??= new RateLimiterRedis({ storeClient: client, points, duration: WINDOW_MS / 1000 });
+    // A refusal is a rejection too, but with no Error.
+    return limiters[points].consume(name).catch((reason: unknown) => {
+      if (reason instanceof Error) throw reason;
+    });
+  };
   return {
     read: (key) => client.get(key),
     put: (key) => client.set(key, JSON.stringify(PAYLOAD)),
     write: (key) => client.set(key, JSON.stringify(PAYLOAD), 'PX', TTL_MS),
     lockAndRelease: async (name) => await (await locks.lock(name, 10_000)).unlock(),
-    limit(name, points) {
-      limiters[points] ??= new RateLimiterRedis({ storeClient: client, points, duration: WINDOW_MS / 1000 });
-      // A refusal is a rejection too, but with no Error.
-      return limiters[points].consume(name).catch((reason: unknown) => {
-        if (reason instanceof Error) throw reason;
-      });
-    },
-    queue: (name) => bullQueue(name, connection),
+    limit,
+    fixedWindow: limit,
+    queue: (name) => bullQueue(name, connectionTo(port)),
   };
 }
 

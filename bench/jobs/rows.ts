@@ -19,6 +19,8 @@ export interface Jobs {
   lockAndRelease(name: string): Promise<unknown>;
   /** Resolves whether the call is allowed or refused. */
   limit(name: string, count: number): Promise<unknown>;
+  /** Like limit(), in a window that ends at a fixed time. */
+  fixedWindow(name: string, count: number): Promise<unknown>;
   queue(name: string): Promise<JobQueue>;
 }
 
@@ -112,6 +114,9 @@ export const ROWS: Readonly<Record<string, Measure>> = {
   'one lock, 64 waiters': (jobs, name, ms) => rate(64, ms, () => jobs.lockAndRelease(name)),
   'rate limit, 1,000 names': (jobs, name, ms) => rate(64, ms, (_, n) => jobs.limit(`${name}-${n % 1000}`, 100)),
   'rate limit, one busy name': (jobs, name, ms) => rate(64, ms, () => jobs.limit(name, 1000)),
+  'rate limit with `resetAt`, 1,000 names': (jobs, name, ms) =>
+    rate(64, ms, (_, n) => jobs.fixedWindow(`${name}-${n % 1000}`, 100)),
+  'rate limit with `resetAt`, one busy name': (jobs, name, ms) => rate(64, ms, () => jobs.fixedWindow(name, 1000)),
   'add jobs, 64 at once': (jobs, name, ms) => withQueue(jobs, name, (queue) => rate(64, ms, () => queue.add())),
   'work jobs, one at a time': working(1, 1),
   'work jobs, 64 at once': working(64, 5),
