@@ -3,7 +3,7 @@ import { open } from 'quorate';
 const store = await open({ dir: './data' });
 
 function check(tenant) {
-  const resetAt = new Date().setUTCHours(24, 0, 0, 0); // the next midnight
+  const resetAt = new Date(store.clock.dateMs()).setUTCHours(24, 0, 0, 0); // the next midnight
   return store.rateLimit(`daily/${tenant}`, { count: 100, resetAt });
 }
 

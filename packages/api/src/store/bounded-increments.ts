@@ -22,6 +22,13 @@ export function rangeFor(by: number, { min, max }: Range): Range {
   return { min: by < 0 ? min : undefined, max: by > 0 ? max : undefined };
 }
 
+/** Returns an increment's amount. With the default of 1, a lone `min` could never apply, and a sale would add to its stock. */
+export function amountFor(by: number | undefined, { min, max }: Range): number {
+  if (by === undefined && min !== undefined && max === undefined)
+    throw invalid('min limits only a decrement, and by is missing; allowed: a negative by, such as -1');
+  return by ?? 1;
+}
+
 /** Makes the store refuse an increment whose result is outside the range. */
 export function within({ min, max }: Range, increment: Operation): Operation {
   if (min === undefined && max === undefined) return increment;

@@ -20,6 +20,7 @@ import { invalid, StoreError } from '../common/errors.js';
 import { patient } from '../common/progress.js';
 import { showCallers, withCaller } from '../common/stacks.js';
 import type { Backend, Condition, DeleteResult, KeyValue, PutResult, RangeResult, TxnResult } from './backend.js';
+import { amountFor } from './bounded-increments.js';
 import { Counters, newValue } from './counters.js';
 import { lacksExtension } from './extension.js';
 import {
@@ -157,8 +158,8 @@ export class Kv {
    * `out-of-bounds` if the number would pass `min` or `max`.
    */
   async increment(key: Bytes, options?: IncrementOptions): Promise<number> {
-    const { by = 1, ...call } = checks.optionsOf('increment', options, INCREMENT);
-    return await this.#counters.add(checks.key('key', key), by, call);
+    const { by, ...call } = checks.optionsOf('increment', options, INCREMENT);
+    return await this.#counters.add(checks.key('key', key), amountFor(by, call), call);
   }
 
   /** Adds bytes at the end of a value. A key that does not exist counts as empty. Returns the new value. */

@@ -15,7 +15,7 @@ import type { Bytes } from '../arguments/values.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
-import { amountOf, rangeFor, rangeOfSum, within } from './bounded-increments.js';
+import { amountFor, amountOf, rangeFor, rangeOfSum, within } from './bounded-increments.js';
 
 export type Comparison = '=' | '!=' | '<' | '>';
 
@@ -175,10 +175,10 @@ export const op: Operations = {
   },
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
-  increment: (one, by = 1, given = {}) => {
-    const operand = String(anyNumber('by', by));
+  increment: (one, amount, given) => {
     const settings = checks.optionsOf('increment', given, INCREMENT_SETTINGS);
-    return within(rangeFor(by, settings), updateOf('INCREMENT', one, operand, settings));
+    const by = amountFor(checks.optional(anyNumber)('by', amount), settings);
+    return within(rangeFor(by, settings), updateOf('INCREMENT', one, String(by), settings));
   },
   append: (one, value, given) =>
     updateOf('APPEND', one, checks.bytes('value', value), checks.optionsOf('append', given, UPDATE)),

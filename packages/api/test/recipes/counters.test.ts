@@ -144,7 +144,10 @@ test('a wrong resetAt gets an error that says what is allowed', async () => {
       message: /^resetAt is .*allowed: .*since 1970/,
     });
   for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }])
-    await assert.rejects(store.rateLimit('a', { count: 1, resetAt: nowMs, ...other }), /either resetAt, or perMs/);
+    await assert.rejects(
+      store.rateLimit('a', { count: 1, resetAt: nowMs, ...other } as never),
+      /either resetAt, or perMs/,
+    );
 });
 
 test('a period or a reset time that keeps changing causes one warning', async (t) => {

@@ -93,6 +93,8 @@ export async function programs(signal: AbortSignal): Promise<void> {
   op.put('a', 'b', { lease: lease.id, keepLease: true });
   // @ts-expect-error: an unknown setting.
   op.put('a', 'b', { previous: true, ttl: 5 });
+  // @ts-expect-error: a rate limit has either a period, or a time of reset.
+  await store.rateLimit('a', { count: 1, perMs: 1, resetAt: 1 });
   // @ts-expect-error: an unknown option.
   await store.kv.put('a', 'b', { ttl: 5 });
 }

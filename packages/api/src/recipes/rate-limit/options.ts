@@ -24,6 +24,10 @@ export interface FixedWindowOptions extends CallOptions {
   readonly count: number;
   /** Time of the next reset, as a Date or in milliseconds since 1970. Calls count together if they have the same name and time. */
   readonly resetAt: Date | number;
+  /** Not allowed with `resetAt`. */
+  readonly perMs?: undefined;
+  /** Not allowed with `resetAt`. */
+  readonly algorithm?: undefined;
 }
 
 export interface RateLimitResult {
