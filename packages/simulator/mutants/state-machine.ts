@@ -1,5 +1,5 @@
 /** Mutants that break leases, watches, locks and the bounds of counters. */
-import { inReplica, inServer, inStore, type Mutant, replicaTest, serverTest, storeTest } from './mutant.js';
+import { inApi, inReplica, inServer, inStore, type Mutant, replicaTest, serverTest, storeTest } from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [
   {
@@ -15,6 +15,15 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'store: the writes before a refused increment stay',
     kind: 'safety',
     edits: [inStore('write/writer', 'this.#mayFail ||= operation.update?.bounds !== undefined;', '')],
+    test: storeTest('write/bounds'),
+    outOfReach: "the simulator's writes have limits, for which the store keeps an undo log anyway",
+  },
+  {
+    bug: 'own',
+    name: 'bound-not-sent',
+    planted: 'increment(): the request lacks its max, so a show is oversold',
+    kind: 'safety',
+    edits: [inApi('store/bounded-increments', 'max: by > 0 ? max : undefined', 'max: undefined')],
     recipe: 'counter',
   },
   {

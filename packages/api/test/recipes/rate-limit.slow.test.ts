@@ -54,6 +54,28 @@ test('limits are refused with advice while other writes still have room', async 
   assert.equal(await store.lock('a', () => 'held'), 'held');
 });
 
+test('quotas leave room for other writes, and a full store still refuses a call beyond its quota', async (t) => {
+  const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
+  t.after(() => opened.close());
+  const { store } = opened;
+  const resetAt = Date.now() + 3_600_000;
+  const check = (name: string, count = 3) => store.rateLimit(name, { count, resetAt });
+  await Promise.all([check('known'), check('lowered')]);
+  const addNames = async (): Promise<void> => {
+    for (let round = 0; round < 100; round++)
+      await Promise.all(Array.from({ length: 100 }, (_, name) => check(`caller-${round}-${name}`)));
+  };
+  await assert.rejects(addNames, { kind: 'no-space', message: /use fewer names/ });
+  assert.equal((await check('known')).remaining, 1);
+  await store.kv.put('order', 'x'.repeat(300_000));
+  const fill = async (): Promise<void> => {
+    for (let key = 0; key < 100; key++) await store.kv.put(`key/${key}`, 'x'.repeat(50_000));
+  };
+  await assert.rejects(fill, { kind: 'no-space' });
+  assert.equal((await check('lowered', 1)).allowed, false);
+  await assert.rejects(check('known'), { kind: 'no-space' });
+});
+
 test('a limit with a long name is not refused while most of the quota is free', async (t) => {
   const opened = await openMember('plain', { quotaBytes: 1024 * 1024 });
   t.after(() => opened.close());

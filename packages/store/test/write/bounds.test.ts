@@ -1,0 +1,51 @@
+/** Tests increments with bounds. store.property.slow.test.ts compares them with the reference model. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { load, platform, put, serialise, text, txn } from '@quorate/testkit/common/store';
+import {
+  type Command,
+  decodeCommand,
+  encodeCommand,
+  Store,
+  stampTime,
+  withAuthor,
+  withTicket,
+} from '../../src/index.js';
+
+const NOW_MS = 1_800_000_000_000;
+const TICKET = { session: 1, sinceMs: NOW_MS, number: 0, lowest: 0, nonce: 7 };
+
+function take(key: string) {
+  return put(key, '-1', { update: { computation: 'increment', ttlMs: 0, bounds: { min: 0, max: 9 } } });
+}
+
+function commandOf(operation: Command['operation']): Command {
+  return { operation, limits: undefined };
+}
+
+test('a refused increment undoes the writes before it, and its repetition is refused even after a refill', () => {
+  let store = new Store(platform);
+  store.raiseClusterVersion(9);
+  store.dates.note(NOW_MS / 1000, store);
+  store.apply(commandOf(put('full', '1')));
+  const sale = { ...commandOf(txn([], [put('order', ''), take('full'), take('empty')])), ticket: TICKET };
+  const refusal = { response: { kind: 'error', code: 'out-of-bounds', position: 1, isFinal: true }, events: [] };
+  assert.deepEqual(store.apply(sale), refusal);
+  assert.deepEqual([store.revision, store.keyCount, text(store.get('full')?.value ?? Uint8Array.of())], [2, 1, '1']);
+  store.apply(commandOf(put('empty', '1')));
+  store = load(serialise(store.freeze()));
+  assert.deepEqual(store.apply(sale), refusal);
+});
+
+test('a command with a bound in any branch needs version 9, also with a ticket, an author and a time', () => {
+  const update = { computation: 'increment', ttlMs: 5, bounds: { min: -1, max: 1 } } as const;
+  const operation = txn([], [], [txn([], [put('a', '1', { lease: 5n, update })])]);
+  const author = { user: 'anna', revision: 1 };
+  const bytes = withAuthor(
+    platform,
+    withTicket(platform, encodeCommand(platform, commandOf(operation)), TICKET),
+    author,
+  );
+  assert.deepEqual([bytes[0], stampTime(bytes, 17)], [9, true]);
+  assert.deepEqual(decodeCommand(platform, bytes), { ...commandOf(operation), author, ticket: TICKET, timeMs: 17 });
+});
