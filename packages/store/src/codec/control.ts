@@ -14,7 +14,7 @@
 
 import { INT64_BYTES, VARINT_BYTES_MAX, writeU64 } from '@quorate/common/integers';
 import { type ByteWriter, codeOf, type FieldReader, StoreCodecError, unreachable } from '../bytes/bytes.js';
-import { SINCE } from '../model/features.js';
+import { LATEST_CLUSTER_VERSION, SINCE } from '../model/features.js';
 import type { Alarm, AlarmKind, AlarmOperation, Command, DateMark, LeaseId, LeaseOperation } from '../model/types.js';
 
 export type ControlOperation = LeaseOperation | AlarmOperation;
@@ -59,10 +59,11 @@ export function putsWithTtl(data: Uint8Array): boolean {
   return mayBeTimed(data) && ((data[1] ?? 0) & TIMED) !== 0;
 }
 
-/** Entries of version 6 have no timestamp, and their second byte need not be flags. */
+/** Entries of version 6 have no timestamp, and their second byte need not be flags. Nor does an entry that is no command, such as an address. */
 function mayBeTimed(data: Uint8Array): boolean {
   const version = data[0] ?? 0;
-  return version === SINCE.putUpdates || version === SINCE.slidingWindows || version >= SINCE.sessions;
+  if (version >= SINCE.sessions) return version <= LATEST_CLUSTER_VERSION;
+  return version === SINCE.putUpdates || version === SINCE.slidingWindows;
 }
 
 /** Whether stampTime() would write a time into the command. */

@@ -47,5 +47,7 @@ test('a command with a bound in any branch needs version 9, also with a ticket, 
     author,
   );
   assert.deepEqual([bytes[0], stampTime(bytes, 17)], [9, true]);
+  // The entry with a member's addresses begins with this byte.
+  assert.equal(stampTime(Uint8Array.of(0xfe, ...bytes.subarray(1)), 17), false);
   assert.deepEqual(decodeCommand(platform, bytes), { ...commandOf(operation), author, ticket: TICKET, timeMs: 17 });
 });
