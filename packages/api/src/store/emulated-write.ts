@@ -5,11 +5,12 @@
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { boundsIn, isWithin } from '@quorate/proto/counter-bounds';
 import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
+import { backoffMs } from '../common/backoff.js';
 import type { Bounds } from '../common/bounds.js';
-import { CONFLICT, type Contention, type OptimisticWrite } from '../common/contention.js';
+import { pause } from '../common/clock.js';
 import { invalid, StoreError } from '../common/errors.js';
-import { listed, textOfId } from '../common/key-texts.js';
-import { idOf, octets } from '../common/octets.js';
+import { octets } from '../common/octets.js';
+import { cancelled } from '../common/signals.js';
 import type { Backend, KeyValue, Operation, OperationResult, TxnResult } from './backend.js';
 import { boundedIn, outOfBounds } from './bounded-increments.js';
 import type { Leases } from './leases.js';
@@ -23,6 +24,9 @@ const COMPUTATIONS: Readonly<Record<string, Computation>> = {
   APPEND: 'append',
   MERGE: 'merge',
 };
+
+/** Maximum backoff in milliseconds after a write conflict. */
+const PAUSE_MS_MAX = 50;
 
 /** An operation that fails its whole transaction if its branch runs, and only then. */
 function trap(key: Uint8Array | undefined): Operation {
@@ -96,8 +100,8 @@ interface ExtendedWrite {
   readonly left: () => Bounds;
 }
 
-export class EmulatedWrite implements OptimisticWrite<TxnResult> {
-  readonly left: () => Bounds;
+export class EmulatedWrite {
+  readonly #left: () => Bounds;
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #request: MessageInit<TxnRequest>;
@@ -108,7 +112,7 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
   readonly #unused = new Map<number, bigint>();
 
   constructor(backend: Backend, leases: Leases, { request, extended, note, left }: ExtendedWrite) {
-    this.left = left;
+    this.#left = left;
     this.#backend = backend;
     this.#leases = leases;
     this.#request = request;
@@ -117,9 +121,16 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
     this.#keys = this.#extended.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
-  async run(contention: Contention): Promise<TxnResult> {
+  /** Callers do not take turns (contention.ts): against a stream of other writes, a process would commit less with one attempt at a time. */
+  async run(): Promise<TxnResult> {
     try {
-      return await contention.run(this);
+      for (let attempts = 1; ; attempts += 1) {
+        const result = await this.#attempt();
+        if (result !== undefined) return result;
+        const { signal } = this.#left();
+        await pause(this.#backend.clock, this.#backend.random() * backoffMs(attempts, 1, PAUSE_MS_MAX), signal);
+        if (signal?.aborted === true) throw cancelled(signal);
+      }
     } catch (error) {
       // If the outcome is unknown, the write may still be applied later and need its leases. Let those leases expire instead of revoking
       // them.
@@ -130,19 +141,13 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
     }
   }
 
-  refusal(): StoreError {
-    const keys = listed(this.#keys.map((key) => textOfId(idOf(key))));
-    const message = `the write cannot commit in time, so nothing was written: other writes keep changing ${keys}`;
-    return new StoreError('timeout', 'rejected', message);
-  }
-
-  async attempt(mayCommit: (names: readonly string[]) => boolean): Promise<TxnResult | typeof CONFLICT> {
+  /** Makes one compare-and-swap attempt. Resolves with undefined if another client changed one of the keys first. */
+  async #attempt(): Promise<TxnResult | undefined> {
     const { present, reached } = await this.#read();
     const values = new Map(this.#extended.map((one) => [one, computed(one.requestPut ?? {}, present.get(one))]));
     const passing = new Set(this.#extended.filter((one) => passesBound(one.requestPut ?? {}, values.get(one))));
     const refused = reached.find((one) => passing.has(one));
     if (refused !== undefined) throw outOfBounds(this.#request, refused);
-    if (!mayCommit(this.#keys.map(idOf))) return CONFLICT;
     const plain = this.#copies(values);
     for (const one of this.#extended) {
       const put = one.requestPut ?? {};
@@ -155,9 +160,9 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
     const success = [{ requestTxn: replaced(this.#request, (one) => plain.get(one) ?? one) }];
     let written: TxnResult;
     try {
-      written = await this.#backend.txn({ compare, success, failure: [] }, this.left());
+      written = await this.#backend.txn({ compare, success, failure: [] }, this.#left());
     } catch (error) {
-      if (passing.size > 0 && error instanceof StoreError && error.code === 'future-revision') return CONFLICT;
+      if (passing.size > 0 && error instanceof StoreError && error.code === 'future-revision') return undefined;
       throw error;
     }
     const ran: Operation[] = [];
@@ -166,7 +171,7 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
       if (plain.get(one)?.requestPut?.lease !== undefined) this.#unused.delete(one.requestPut?.ttlMs ?? 0);
     return inner?.kind === 'txn'
       ? { revision: written.revision, succeeded: inner.succeeded, results: inner.results }
-      : CONFLICT;
+      : undefined;
   }
 
   /**
@@ -183,7 +188,7 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
       // The caller's own read of a future revision fails here, and is so never taken for a trap().
       success.push({ requestTxn: replaced(this.#request, (one) => (one.requestRange?.revision ? one : harmless)) });
     }
-    const { results } = await this.#backend.txn({ success }, this.left());
+    const { results } = await this.#backend.txn({ success }, this.#left());
     const found = results.map((result) => (result.kind === 'range' ? result.keyValues[0] : undefined));
     const reached: Operation[] = [];
     completed([{ requestTxn: this.#request }], results.slice(this.#keys.length), new Map(), reached);
@@ -195,7 +200,7 @@ export class EmulatedWrite implements OptimisticWrite<TxnResult> {
     const { key, prevKv, ttlMs = 0 } = put;
     if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
     if (ttlMs > 0 && !this.#unused.has(ttlMs))
-      this.#unused.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.left() })).id);
+      this.#unused.set(ttlMs, (await this.#leases.unused({ ttlMs, keepAlive: false, ...this.#left() })).id);
     return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unused.get(ttlMs) } };
   }
 

@@ -9,7 +9,6 @@
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
 import { budget } from '../common/bounds.js';
-import { Contention } from '../common/contention.js';
 import type { Backend, Operation, TxnResult } from './backend.js';
 import { withBoundedKey } from './bounded-increments.js';
 import { EmulatedWrite, type Note } from './emulated-write.js';
@@ -39,14 +38,11 @@ export class Updates {
   readonly #backend: Backend;
   readonly #leases: Leases;
   readonly #extension: Extension;
-  /** The turns of emulated writes. The commit of a transaction may be one, and would wait for its own turn if they shared theirs. */
-  readonly #contention: Contention;
 
   constructor(backend: Backend, leases: Leases) {
     this.#backend = backend;
     this.#leases = leases;
     this.#extension = new Extension(backend.clock);
-    this.#contention = new Contention(backend.clock, () => backend.random());
   }
 
   /**
@@ -61,7 +57,7 @@ export class Updates {
       const result = note === undefined ? await this.#extension.use(() => this.#backend.txn(request, call)) : undefined;
       if (result !== undefined) return result;
       const write = { request, extended: [...extensionsOf(request)], note, left };
-      return await new EmulatedWrite(this.#backend, this.#leases, write).run(this.#contention);
+      return await new EmulatedWrite(this.#backend, this.#leases, write).run();
     } catch (error) {
       throw withBoundedKey(error, request);
     }
