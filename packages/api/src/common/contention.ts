@@ -60,6 +60,8 @@ export class Contention {
     });
     if (first !== CONFLICT) return first;
     const { deadlineMs: givenMs = Infinity, signal } = write.left();
+    const earlier = givenMs === Infinity ? this.#turns.earlierWithDeadline(names) : [];
+    if (earlier.length > 0) await bounded(this.#clock, write.left(), 'rejected', () => Promise.all(earlier));
     let line = this.#turns.lineFor(names, givenMs);
     const busy = line.name !== undefined && this.#turns.isClaimed(line.name) ? line.name : undefined;
     if (!line.mayJoin(givenMs)) {

@@ -5,7 +5,8 @@
  * that line it claims all its names, and its turn begins when the earlier claims on them have ended.
  *
  * A name has one line for callers with a deadline and one for those without, and their fronts alternate. No overload removes a caller
- * without a deadline, so in one line those callers would shut the others out until long after a rush.
+ * without a deadline, so in one line those callers would shut the others out until long after a rush. A caller without a deadline first
+ * lets the earlier ones with a deadline finish, so that it never makes one of them late.
  */
 
 /** The weight of the newest duration in a line's means. The means start at 0, so that one stalled commit does not refuse a whole burst. */
@@ -109,12 +110,19 @@ export class TurnOrder {
   /** The lines that have callers, by name. */
   readonly #withDeadline = new Map<string | undefined, Line<TurnTaker>>();
   readonly #withoutDeadline = new Map<string | undefined, Line<TurnTaker>>();
+  /** For each name, the end of the newest caller with a deadline. */
+  readonly #newest = new Map<string, Promise<void>>();
   /** For each claimed name, the end of its last claim. */
   readonly #claims = new Map<string, Promise<unknown>>();
 
   /** Whether a caller has its turn on the name, or is next. */
   isClaimed(name: string): boolean {
     return this.#claims.has(name);
+  }
+
+  /** Returns the ends that a caller without a deadline awaits before it chooses its line. */
+  earlierWithDeadline(names: readonly string[]): readonly Promise<void>[] {
+    return names.flatMap((name) => this.#newest.get(name) ?? []);
   }
 
   /** Returns the line of the busiest name. */
@@ -144,7 +152,9 @@ export class TurnOrder {
       if (line.name !== undefined) lines.set(line.name, line);
       claim();
     }
+    const leave = givenMs === Infinity || line.name === undefined ? undefined : this.#noteNewest(line.name);
     const end = (): void => {
+      leave?.();
       if (!line.callers.delete(caller) || claimed === undefined) return;
       claimed.end();
       const next = this.#nextOf(line);
@@ -152,6 +162,17 @@ export class TurnOrder {
       else next.claim();
     };
     return { begun, end };
+  }
+
+  /** Returns the function that the caller calls at its end. */
+  #noteNewest(name: string): () => void {
+    let leave!: () => void;
+    const left = new Promise<void>((resolve) => (leave = resolve));
+    this.#newest.set(name, left);
+    return () => {
+      if (this.#newest.get(name) === left) this.#newest.delete(name);
+      leave();
+    };
   }
 
   /** Prefers a caller whose other names are free. The line's name would be idle while the first caller waits for a second busy name. */

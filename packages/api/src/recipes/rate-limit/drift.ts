@@ -14,7 +14,7 @@ const DRIFTS = {
   resetAt: {
     values: 4,
     advice:
-      'and each has a count of its own, so it may never refuse a call. Pass the same time until it has come, such as the next full hour, or use perMs',
+      'and each has a count of its own, so it may never refuse a call. Pass the same time until it has come, such as the next full hour, and give each limit with resetAt a name of its own',
   },
 } as const;
 

@@ -16,12 +16,16 @@ export interface ReadPage {
   readonly keysOnly: boolean;
 }
 
+/** Most bytes of values that a run fetches before its function asks for them. */
+const FETCHED_BYTES_MAX = 1024 * 1024;
+
 export class ReadSet {
   readonly #reads: SharedReads;
   readonly #keys = new Map<string, Condition>();
   readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
-  /** The single keys that the function has read, by id. */
+  /** The single keys that the function has read, by id, up to FETCHED_BYTES_MAX. */
   readonly #asked = new Map<string, Uint8Array>();
+  #askedBytes = 0;
   /** The keys of the previous run, until the first read fetches them. */
   #expected: readonly Uint8Array[];
   /** The fetched keys that the function has not read yet. */
@@ -44,9 +48,12 @@ export class ReadSet {
   async keys(keys: readonly Uint8Array[], isGuarded: boolean): Promise<readonly (KeyValue | undefined)[]> {
     if (keys.length === 0) return [];
     this.#fetchExpected();
-    for (const key of keys) this.#asked.set(idOf(key), key);
     const found = await (this.#fetched.size === 0 ? this.#read(keys) : this.#withFetched(keys));
-    if (isGuarded) for (const [at, key] of keys.entries()) this.#guardKey(key, found[at]?.modRevision ?? 0);
+    for (const [at, key] of keys.entries()) {
+      this.#askedBytes += found[at]?.value.length ?? 0;
+      if (this.#askedBytes <= FETCHED_BYTES_MAX) this.#asked.set(idOf(key), key);
+      if (isGuarded) this.#guardKey(key, found[at]?.modRevision ?? 0);
+    }
     return found;
   }
 
