@@ -106,7 +106,9 @@ export class AppliedOnce {
 
 /** Returns the response as the model has it, which does not mark errors as final. */
 export function withoutFinal(response: Response): Response {
-  return response.kind === 'error' ? { kind: 'error', code: response.code } : response;
+  if (response.kind !== 'error') return response;
+  const { kind, code, position } = response;
+  return { kind, code, ...(position !== undefined && { position }) };
 }
 
 function nameOf({ session, sinceMs, number }: Ticket): string {
