@@ -25,7 +25,7 @@ export const queues: readonly Mutant[] = [
     ...liveness,
     name: 'offer-never-lapses',
     planted: 'queue: a job stays on offer to a dead worker',
-    edits: [inQueue('dispatch/dealer', 'madeMs > dueMs', 'true')],
+    edits: [inQueue('dispatch/dealer', 'offer.sinceMs > dueMs', 'true')],
   },
   {
     ...liveness,

@@ -16,6 +16,7 @@ import { type KeyState, QueueKeys } from '../keys.js';
 import { Backlog, type BacklogChanges } from './backlog.js';
 import { Dealer } from './dealer.js';
 import { Groups } from './groups.js';
+import type { Taker } from './offer-book.js';
 
 /** Number of leftover marks that one transaction deletes. etcd allows 128 operations. */
 const SWEPT_MAX = 100;
@@ -44,7 +45,7 @@ export class Dispatcher {
   readonly #dealer: Dealer;
   readonly #groups: Groups;
   readonly #ends = new AbortController();
-  readonly #workers = new Set<Applicant>();
+  readonly #workers = new Set<Taker>();
   #hasRead = false;
   #isLookingUp = false;
   #problem: { readonly error: unknown } | undefined;
@@ -54,7 +55,7 @@ export class Dispatcher {
     this.#keys = new QueueKeys(queue);
     this.#backlog = new Backlog(this.#keys);
     this.#groups = new Groups(store, this.#keys, this.ended);
-    this.#dealer = new Dealer(store, this.#backlog, (line) => this.#groups.successorIn(line));
+    this.#dealer = new Dealer(store, this.#backlog, this.#groups);
     this.#follow().then(() => this.#ends.abort(), this.fail);
   }
 
@@ -69,7 +70,8 @@ export class Dispatcher {
   }
 
   /** Serves a worker until the signal is aborted or the dispatcher ends. */
-  async serve(worker: Applicant, signal: AbortSignal): Promise<void> {
+  async serve(applicant: Applicant, signal: AbortSignal): Promise<void> {
+    const worker = { ...applicant, claimedRevision: 0, keepsSpares: false, isSilent: false };
     this.#workers.add(worker);
     if (this.#hasRead) this.#dealer.join(worker);
     const stops: (() => void)[] = [];
