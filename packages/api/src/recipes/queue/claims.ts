@@ -79,6 +79,8 @@ export class Claims {
   readonly slots: Map<Claim, NextJob> = new Map();
   /** True once a request that claims jobs has failed with an unknown outcome. */
   #mayHoldUnknown = false;
+  /** True once this worker may have met a postponed job. Until then, a plain result requires that its job has no such mark to delete. */
+  #expectsPostponed = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #queue: Omit<WorkedQueue<never>, 'codec'>;
@@ -130,10 +132,14 @@ export class Claims {
    * store has not confirmed all deletions.
    */
   async finishAndTake(steps: readonly JobStep[]): Promise<readonly (Claim | undefined)[] | undefined> {
-    const compare = steps.map(({ claim }) => this.#isMine(claim));
     const write = (lease: bigint): Promise<TxnResult> => {
+      const compare = steps.map(({ claim }) => this.#isMine(claim));
       const operations = steps.map((step) => this.#taking(step.next, step));
-      for (const step of steps) operations.push(...this.#finishing(step, lease, step.next));
+      for (const step of steps) {
+        operations.push(...this.#finishing(step, lease, step.next));
+        if (this.#expectsPostponed) operations.push(op.delete(this.#postponed(step.claim)));
+        else compare.push(when.absent(this.#postponed(step.claim)));
+      }
       const isGrowing = steps.some(({ kept }) => kept !== undefined);
       return this.#claiming(this.#write(compare, operations, isGrowing));
     };
@@ -144,11 +150,17 @@ export class Claims {
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
   async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
-    // The write below has its operations in both branches, and would so carry a kept job twice.
+    // The last write below has its operations in both branches, and would so carry a kept job twice.
     if (done.kept !== undefined && (await this.finishWith(done, new Effects()))) return;
-    const write = (lease: bigint): Promise<TxnResult> => {
+    const write = async (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#finishing({ ...done, kept: undefined }, lease);
-      return commit(this.#store, [this.#isMine(claim)], finishing, [op.txn(this.#isUntouched(claim), finishing)]);
+      if (!this.#expectsPostponed) {
+        const plain = await commit(this.#store, [this.#isMine(claim), when.absent(this.#postponed(claim))], finishing);
+        if (plain.succeeded) return plain;
+        this.#expectsPostponed = true;
+      }
+      const all = [...finishing, op.delete(this.#postponed(claim))];
+      return await commit(this.#store, [this.#isMine(claim)], all, [op.txn(this.#isUntouched(claim), all)]);
     };
     await this.#recording(claim, () => this.#remembering([done], write));
   }
@@ -162,7 +174,8 @@ export class Claims {
     const keeping = (kept: DoneJob['kept'], lease: bigint): Promise<TxnResult> => {
       const compare = this.#excused.has(claim) ? [this.#isMine(claim)] : this.#isUntouched(claim);
       return this.#withNext(claim, done, (next, taking) => {
-        const all = [...operations, ...this.#finishing({ ...done, kept }, lease, next), ...taking];
+        const finishing = this.#finishing({ ...done, kept }, lease, next);
+        const all = [...operations, ...finishing, op.delete(this.#postponed(claim)), ...taking];
         return this.#write(compare, [op.txn(conditions, all)], mayNeedSpace || kept !== undefined);
       });
     };
@@ -192,8 +205,9 @@ export class Claims {
   async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
     const job = crashes.alone + crashes.shared === 0 ? undefined : jobIn(stored);
+    this.#expectsPostponed ||= reason !== undefined;
     if (job === undefined) {
-      const marking = reason === undefined ? [] : [op.put(this.#keys.mark('postponed', id), reason)];
+      const marking = reason === undefined ? [] : [op.put(this.#postponed(claim), reason)];
       await this.#ifMine(claim, [
         ...this.#releasing(claim),
         ...marking,
@@ -227,9 +241,8 @@ export class Claims {
       ];
     };
     const delayOrLeave = isRetried ? delaying(this.#store, keys, id, outcome.retryAfterMs) : leaving(keys, id, job);
-    const ending = [...this.#releasing(claim), ...delayOrLeave];
-    if (isRetried) ending.push(op.delete(keys.mark('postponed', id)));
-    else ending.push(...this.#keeping(id, undefined));
+    const ending = [...this.#releasing(claim), op.delete(this.#postponed(claim)), ...delayOrLeave];
+    if (!isRetried) ending.push(...this.#keeping(id, undefined));
     try {
       return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {
@@ -426,6 +439,10 @@ export class Claims {
     ];
   }
 
+  #postponed({ id }: Claim): string {
+    return this.#keys.mark('postponed', id);
+  }
+
   #isMine({ id, revision }: Claim): Condition {
     return when.createRevision(this.#keys.of('claims', id), '=', revision);
   }
@@ -459,10 +476,9 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
   ];
 }
 
-/** Returns the operations for a job that leaves the queue: they delete its lasting marks, and end its turn in its group. */
+/** Returns the operations for a job that leaves the queue: they delete the mark of its priority, and end its turn in its group. */
 export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
-  const operations = [op.delete(keys.mark('postponed', id))];
-  if (priority !== 0) operations.push(op.delete(keys.priority(priority, id)));
+  const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
   if (group !== undefined) operations.push(endingTurn(keys.line(group), id));
   return operations;
 }

@@ -23,7 +23,8 @@ export async function removeJob(
 ): Promise<boolean> {
   const homes = [keys.of('jobs', id), keys.of('failed', id), keys.of(RESULTS, id)];
   const claimKey = keys.of('claims', id);
-  const others = [claimKey, keys.of('delays', id), keys.mark('alone', id), keys.mark('shared', id)];
+  const marks = [keys.mark('alone', id), keys.mark('shared', id), keys.mark('postponed', id)];
+  const others = [claimKey, keys.of('delays', id), ...marks];
   const read = await commit(store, [], [op.get(keys.of('jobs', id)), op.get(claimKey)], [], left());
   const [queued, claim] = read.results.map(firstOf);
   const job = (queued && unparsedJobIn(queued.value)) ?? { failures: 0, group: undefined };

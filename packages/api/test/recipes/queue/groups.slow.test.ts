@@ -124,6 +124,28 @@ test('the reason of a postponement lasts until the next error, and its mark no l
   assert.equal((await store.kv.range({ prefix: 'q/.queue/postponed/' })).count, 0);
 });
 
+test('a worker deletes the mark of a job that another has postponed, also as its last write', async () => {
+  for (const others of [0, 3]) {
+    await using store = testStore();
+    const [queue, first, second] = [store.queue('q'), new AbortController(), new AbortController()];
+    await queue.add('postponed', { id: 'a' });
+    void queue.work(() => Promise.reject(new JobError('busy', { postponeMs: 100 })), { signal: first.signal });
+    await store.clock.advance(50);
+    first.abort();
+    await store.clock.advance(100);
+    await queue.addMany(Array.from({ length: others }, () => ({ value: 'plain' })));
+    const marks: unknown[] = [];
+    const handler = async (): Promise<void> => {
+      if (others === 0) second.abort();
+      marks.push((await store.kv.get('q/.queue/postponed/a')) !== undefined);
+    };
+    void queue.work(handler, { signal: second.signal });
+    await store.clock.advance(100);
+    assert.deepEqual(marks, [true, ...Array.from({ length: others }, () => false)]);
+    assert.equal(await store.kv.get('q/.queue/postponed/a'), undefined);
+  }
+});
+
 test('wrong groups, limits and pauses are refused with what is allowed', async () => {
   await using store = testStore();
   await assert.rejects(store.queue('q').add(1, { group: 7 as never }), /group is 7.*1 to 256/);
