@@ -211,6 +211,8 @@ export interface Backend extends FastPaths {
   readonly callTimeoutMs?: number | undefined;
   /** Returns the store's size, the history's part of that size, and the quota, which is not positive if none is known. @internal */
   quota?(call: CallOptions): Promise<{ bytesUsed: number; historyBytes?: number; bytesMax: number }>;
+  /** Returns the second in which a revision was made, in milliseconds since 1970, if the store knows it. @internal */
+  dateOf?(revision: number, call: CallOptions): Promise<number | undefined>;
   /**
    * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every read of a scan or a
    * transaction asks for a quorum.

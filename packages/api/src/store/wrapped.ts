@@ -64,6 +64,7 @@ export function wrapped(backend: Backend): Backend {
     callTimeoutMs,
     dispatch,
     quota: (call) => backend.quota?.(call) ?? Promise.resolve({ bytesUsed: 0, bytesMax: 0 }),
+    dateOf: (revision, call) => backend.dateOf?.(revision, call) ?? Promise.resolve(undefined),
     readSource: () => backend.readSource?.(),
     random: () => backend.random(),
     watch: (range, settings) => backend.watch(range, settings),
