@@ -12,6 +12,7 @@ import {
   type PutResult,
   type RangeResult,
   STORE_CLOSED,
+  StoreError,
   systemClock,
   type TxnResult,
   type WatchBatch,
@@ -67,6 +68,8 @@ export class WireBackend implements Backend {
   readonly dispatch: Backend['dispatch'];
   readonly #wire: Wire;
   readonly #closed = new AbortController();
+  /** Whether the server refuses its status. etcd may give it only to root, and the host of a shared directory has none. */
+  #isStatusRefused = false;
 
   constructor(wire: Wire) {
     this.name = wire.name;
@@ -92,6 +95,18 @@ export class WireBackend implements Backend {
   async quota(options: CallOptions): Promise<{ bytesUsed: number; historyBytes: number; bytesMax: number }> {
     const status = await this.#wire.call(MAINTENANCE.Status, { historyBytes: true }, options);
     return { bytesUsed: status.dbSizeInUse, historyBytes: status.historyBytes, bytesMax: status.dbSizeQuota };
+  }
+
+  /** @internal */
+  async dateOf(revision: number, options: CallOptions): Promise<number | undefined> {
+    if (this.#isStatusRefused) return undefined;
+    try {
+      return (await this.#wire.call(MAINTENANCE.Status, { dateOfRevision: revision }, options)).dateMs || undefined;
+    } catch (error) {
+      if (!(error instanceof StoreError) || (error.kind !== 'denied' && error.kind !== 'invalid')) throw error;
+      this.#isStatusRefused = true;
+      return undefined;
+    }
   }
 
   /** @internal */

@@ -137,6 +137,11 @@ export class MemberBackend implements Backend {
   }
 
   /** @internal */
+  async dateOf(revision: number): Promise<number | undefined> {
+    return this.#door.store().dates?.dateOf(revision);
+  }
+
+  /** @internal */
   readSource(): unknown {
     return ownStoreOf(this.#door);
   }

@@ -131,6 +131,11 @@ export class TestProcess implements Backend {
     this.#awake = new Promise(() => {});
   }
 
+  /** @internal */
+  dateOf(revision: number, call: CallOptions): Promise<number | undefined> {
+    return this.#call(false, call, () => this.#backend.dateOf(revision));
+  }
+
   readSource(): unknown {
     return this.#backend.readSource();
   }

@@ -40,7 +40,13 @@ export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: Te
     expire: (): boolean => member.expire(),
   };
   const clock: TestClock = new TestClock(startDate?.getTime() ?? START_DATE_MS, loaded, expiry, isBusy);
-  const member = new Standalone('test', '', rethrow, () => clock.nowMs());
+  const member = new Standalone(
+    'test',
+    '',
+    rethrow,
+    () => clock.nowMs(),
+    () => clock.dateMs(),
+  );
   return { member, clock, random: randomFrom(seed), network, handlers, processes: 0 };
 }
 

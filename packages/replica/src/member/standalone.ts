@@ -66,6 +66,7 @@ export class Standalone implements BareMember {
   readonly #watches: WatchHub;
   readonly #counters: ReplicaCounters = zeroCounters();
   readonly #nowMs: () => number;
+  readonly #dateMs: () => number;
   readonly #startMs: number;
   readonly #commandBytesMax: number;
   readonly #expiry: NodeJS.Timeout | undefined;
@@ -75,8 +76,15 @@ export class Standalone implements BareMember {
   #applied = 0;
   #settleStopped: (reason: Error | undefined) => void = () => {};
 
-  constructor(name: string, clientAddress: string, faulted: (error: unknown) => void, testNowMs?: () => number) {
+  constructor(
+    name: string,
+    clientAddress: string,
+    faulted: (error: unknown) => void,
+    testNowMs?: () => number,
+    dateMs: () => number = () => Date.now(),
+  ) {
     this.#nowMs = testNowMs ?? (() => systemClock.nowMs());
+    this.#dateMs = dateMs;
     this.#startMs = this.#nowMs();
     // A test must fail where a real member would. Otherwise nothing limits a write, because there is no log.
     this.#commandBytesMax = testNowMs === undefined ? Infinity : COMMAND_BYTES_MAX;
@@ -158,7 +166,7 @@ export class Standalone implements BareMember {
     const timeMs = this.#timeMs();
     const timed = 'timeMs' in operation ? { ...operation, timeMs } : operation;
     const command = withPeriodKeys({ store: this.#store, nowMs: () => timeMs }, { ...given, operation: timed, timeMs });
-    this.#store.dates.note(Math.floor(Date.now() / 1000), this.#store);
+    this.#store.dates.note(Math.floor(this.#dateMs() / 1000), this.#store);
     this.#store.numbered.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;

@@ -107,7 +107,15 @@ export class MaintenanceService {
       downgradeInfo: { enabled: false, targetVersion: '' },
       tickets: request.tickets && (status.clusterVersion ?? 0) >= SINCE.sessions,
       historyBytes: request.historyBytes ? status.historyBytes : 0,
+      dateMs: this.#dateOf(request.dateOfRevision),
     };
+  }
+
+  /** A member that lags would give a later revision the date of its own latest one. */
+  #dateOf(revision: number): number {
+    if (revision <= 0) return 0;
+    const store = this.#owner.door.store();
+    return revision > store.revision ? 0 : (store.dates?.dateOf(revision) ?? 0);
   }
 
   #alarm(request: AlarmRequest, reply: Reply<AlarmResponse>): void {
