@@ -22,7 +22,11 @@ function integerFrom(least: number): (value: string) => number {
 }
 
 function addReports(queue: Command, io: CliIo): void {
-  const list = clientCommand(queue, 'list', 'List the queues, with their numbers of jobs and workers.')
+  const list = clientCommand(
+    queue,
+    'list',
+    'List the queues, with their numbers of jobs and workers, and how long the oldest ready job has waited.',
+  )
     .argument('[prefix]', 'beginning of the names; a user must be allowed to read all keys that begin with it', '')
     .action(async (prefix: string, options: ClientFlags) => (await import('./reports.js')).list(io, prefix, options));
   examples(list, 'quorate queue list', 'quorate queue list app/ --json');

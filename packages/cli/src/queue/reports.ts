@@ -23,7 +23,7 @@ export interface JobsFlags extends ClientFlags {
 const CELL_CHARS = 60;
 /** Number of queues that are counted at a time. */
 const COUNTED_MAX = 32;
-const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED', 'WORKERS'];
+const COUNTS_HEAD = ['QUEUE', 'STATE', 'RUNNING', 'WAITING', 'DELAYED', 'FAILED', 'WORKERS', 'DONE', 'READY', 'WAITED'];
 
 type Row = readonly (string | undefined)[];
 type Summary = QueueCounts & { readonly name: string };
@@ -136,12 +136,20 @@ function tableWith(head: readonly string[], optional: readonly string[], rows: r
 }
 
 function countsTable(summaries: readonly Summary[]): string {
-  return tableWith(COUNTS_HEAD, ['DONE'], summaries.map(countsRow));
+  return tableWith(COUNTS_HEAD, [], summaries.map(countsRow));
 }
 
-function countsRow({ name, paused, running, waiting, delayed, failed, workers, done }: Summary): Row {
+function countsRow(summary: Summary): Row {
+  const { name, paused, running, waiting, delayed, failed, workers, done, ready, oldestReadyMs } = summary;
   const state = paused ? 'paused' : workers === 0 && running === 0 ? 'no workers' : 'active';
-  return [name, state, ...[running, waiting, delayed, failed, workers].map(String), done?.toString()];
+  const numbers = [running, waiting, delayed, failed, workers, done, ready].map((count) => count?.toString());
+  return [name, state, ...numbers, oldestReadyMs === undefined ? undefined : ageOf(oldestReadyMs)];
+}
+
+/** Rounds down to the largest unit that fits twice. */
+function ageOf(ageMs: number): string {
+  const unitMs = [3_600_000, 60_000].find((ms) => ageMs >= 2 * ms) ?? 1_000;
+  return ageMs < 1_000 ? '0s' : durationOf(ageMs - (ageMs % unitMs));
 }
 
 function workerRow(worker: QueueWorker): Row {

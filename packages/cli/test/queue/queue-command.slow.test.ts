@@ -17,16 +17,16 @@ testModes('the queue commands show and change jobs', async (t, mode) => {
     assert.equal(await out('add', 'mail', '{"to":"ada"}', '--id', 'a', '--attempts', '1', '--priority', '-2'), 'a\n');
     assert.equal(await out('add', 'mail', '2', '--id', 'b', '--delay', '1h', '--json'), '{"id":"b","added":true}\n');
     assert.match((await run('add', 'mail', '2', '--id', 'b')).err, /^not added/);
-    assert.match(await out('list'), /\nmail +no workers +0 +1 +1 +0 +0\n$/);
+    assert.match(await out('list'), /\nmail +no workers +0 +1 +1 +0 +0 +- +1 +\d+[sm]\n$/);
     const queue = store.queue('mail', { retryAfterMs: 1_000, retryAfterMaxMs: 120_000 });
     void queue.work(() => assert.fail('no\nroute'), { parallel: 3 });
     await waitUntil(async () => (await queue.counts()).failed === 1, 'the job fails');
     assert.equal(await out('pause', 'mail'), 'paused mail\n');
     assert.match(
       await out('show', 'mail'),
-      /mail +paused +0 +0 +1 +1 +1\n\nWORKER.*\n\S+ +20\S+Z +3 +5 +1s to 2m +for ever +10s\n$/,
+      /mail +paused +0 +0 +1 +1 +1 +- +0 +-\n\nWORKER.*\n\S+ +20\S+Z +3 +5 +1s to 2m +for ever +10s\n$/,
     );
-    const counts = { running: 0, waiting: 0, delayed: 1, failed: 1, workers: 1, paused: true };
+    const counts = { running: 0, waiting: 0, delayed: 1, failed: 1, workers: 1, paused: true, ready: 0 };
     assert.deepEqual(JSON.parse(await out('list', 'ma', '--json')), [{ name: 'mail', ...counts }]);
     assert.match(
       await out('jobs', 'mail', '--state', 'failed'),
@@ -63,7 +63,7 @@ testModes('the queue commands show groups, the rate limit and kept results', asy
     const queue = store.queue('q', { rateLimit: { count: 10, perMs: 90_000 }, keepDoneMs: 3_600_000 });
     void queue.work(() => `\x9b${'x'.repeat(100)}`);
     const job = await queue.finished('a');
-    assert.match(await out('list'), /WORKERS +DONE\nq +active +0 +0 +0 +0 +1 +1\n$/);
+    assert.match(await out('list'), /WORKERS +DONE +READY +WAITED\nq +active +0 +0 +0 +0 +1 +1 +0 +-\n$/);
     assert.match(await out('show', 'q'), /TTL +RATE LIMIT +KEEPS DONE\n.* 10 per 90s +1h\n$/);
     assert.equal(await out('jobs', 'q'), 'no jobs\n');
     assert.match(await out('jobs', 'q', '--state', 'done'), /GROUP +RESULT\na +done .* "\\x9bx{55}\.\.\.\n$/);

@@ -13,7 +13,15 @@ test('the sample has something for every page, and its workers finish a retried 
   const totals = await Promise.all(['queues', 'schedules', 'locks'].map(async (list) => (await page.call(list)).total));
   assert.deepEqual(totals, [4, 4, 3]);
   const emails = store.queue('shop/emails');
-  assert.deepEqual(await emails.counts(), { running: 0, waiting: 0, delayed: 5, failed: 3, workers: 2, paused: false });
+  assert.deepEqual(await emails.counts(), {
+    running: 0,
+    waiting: 0,
+    delayed: 5,
+    failed: 3,
+    workers: 2,
+    paused: false,
+    ready: 0,
+  });
   assert.equal(await emails.retry('receipt-10482'), true);
   await waitUntil(async () => (await emails.get('receipt-10482')) === undefined, 'the job is done');
   stopping.abort();

@@ -37,7 +37,7 @@ export const HOMES = {
   done: '.queue/results',
 } as const;
 
-/** The number of jobs in each state, all at one revision. */
+/** The number of jobs in each state, all at one revision, and the ready jobs just after that revision. */
 export interface QueueCounts {
   readonly running: number;
   readonly waiting: number;
@@ -48,6 +48,10 @@ export interface QueueCounts {
   /** Number of running calls of work(). */
   readonly workers: number;
   readonly paused: boolean;
+  /** Number of waiting jobs that could start now: they are first in their groups, and the queue is not paused. */
+  readonly ready: number;
+  /** Milliseconds since the oldest ready job became ready. Absent if there is none. In a queue of over 250 jobs, a sample decides. */
+  readonly oldestReadyMs?: number;
 }
 
 /** A job as it is stored. Times are milliseconds since 1970, by the clock of the process that wrote them. */
@@ -94,7 +98,11 @@ const WORKER: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
 };
 const RATE_LIMIT: FieldTypes<NonNullable<QueueWorker['rateLimit']>> = { count: 'number', perMs: 'number' };
 
-export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
+export async function stateCountsOf(
+  store: BasicStore,
+  keys: QueueKeys,
+  call: CallOptions,
+): Promise<Omit<QueueCounts, 'ready'>> {
   const kinds = ['jobs', 'claims', 'delays', 'failed', RESULTS] as const;
   const prefixes = [...kinds.map((kind) => keys.of(kind, '')), keys.workers];
   const { results } = await store

@@ -27,7 +27,6 @@ import { addInBatches } from './batches.js';
 import { delaying, memoryOf } from './claims.js';
 import { Eviction } from './eviction.js';
 import {
-  countsOf,
   errorOf,
   JOB_STATES,
   type JobState,
@@ -53,6 +52,7 @@ import {
   type WorkOptions,
 } from './options.js';
 import type { QueueWorker } from './presence.js';
+import { countsOf } from './readiness.js';
 import { Receipts } from './receipts.js';
 import { queueBelow, register, unregistering } from './registry.js';
 import { removeJob } from './removal.js';
@@ -206,7 +206,7 @@ export class Queue<Type, Input = Type> {
     await this.#store.task(work(this.#store, this.#queue, handler, options as WorkOptions | undefined));
   }
 
-  /** Counts the jobs in each state, and the workers. */
+  /** Counts the jobs in each state, the ready jobs and the workers, and tells how long the oldest ready job has waited. */
   async counts(options?: CallOptions): Promise<QueueCounts> {
     return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL));
   }

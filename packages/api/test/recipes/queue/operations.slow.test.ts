@@ -35,7 +35,10 @@ for (const kind of STORES) {
     );
     await waitUntil(() => started.length === 2, 'two jobs start');
 
-    assert.deepEqual(await queue.counts(), {
+    const { oldestReadyMs, ...counts } = await queue.counts();
+    assert.equal(typeof oldestReadyMs, 'number');
+    assert.deepEqual(counts, {
+      ready: 2,
       running: 1,
       waiting: 2,
       delayed: 2,
@@ -71,7 +74,15 @@ for (const kind of STORES) {
       [await queue.promote('soon'), await queue.promote('plain'), await queue.retry('bad')],
       [true, false, true],
     );
-    assert.deepEqual(await queue.counts(), { running: 0, waiting: 3, delayed: 1, failed: 0, workers: 1, paused: true });
+    assert.deepEqual(await queue.counts(), {
+      running: 0,
+      waiting: 3,
+      delayed: 1,
+      failed: 0,
+      workers: 1,
+      paused: true,
+      ready: 0,
+    });
     await queue.resume();
     await waitUntil(() => started.length === 5, 'the other jobs start');
     assert.deepEqual(started, ['bad', 'slow', 'bad', 'plain', 'soon']);

@@ -1,0 +1,119 @@
+/**
+ * Finds the jobs that could start now, for counts(), the metrics and the web page. The store has no index of ready jobs, so the cost is
+ * bounded by reading a *sample*: the first jobs in the order of their ids.
+ */
+import type { CallOptions } from '../../arguments/call-options.js';
+import { type KeyRange, prefixRange } from '../../arguments/selection.js';
+import { textOf } from '../../arguments/values.js';
+import { budget } from '../../common/bounds.js';
+import { StoreError } from '../../common/errors.js';
+import { octets } from '../../common/octets.js';
+import type { KeyValue, RangeResult } from '../../store/backend.js';
+import type { BasicStore } from '../../store/basic-store.js';
+import { type QueueCounts, stateCountsOf } from './inspection.js';
+import type { QueueKeys } from './keys.js';
+import { Reader } from './reader.js';
+import { type ReadyJob, readySince } from './ready-since.js';
+
+export const SAMPLE_JOBS = 250;
+/** Most requests that look for a ready job beyond the sample, and most that look for groups without a turn. */
+const READS_MAX = 64;
+/** Keys in each read of the groups after the first. A read skips the rest of the line at which the previous read has ended. */
+const PLACES_MAX = 32;
+
+interface Sample {
+  readonly revision: number;
+  readonly jobs: RangeResult;
+  readonly ready: readonly ReadyJob[];
+  /** Least number of ready jobs in the sample's whole range. A job that is both delayed and behind lowers it, unless the sample has the job. */
+  readonly readyMin: number;
+}
+
+export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
+  const reader = new Reader(store, keys, budget(store.clock, call));
+  const counts = await stateCountsOf(store, keys, call);
+  if (counts.paused || counts.waiting === 0) return { ...counts, ready: 0 };
+  try {
+    const all = prefixRange(octets(keys.of('jobs', '')));
+    const sample = await sampleOf(reader, all, SAMPLE_JOBS);
+    const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
+    // Only a worker's dispatcher gives turns, so without one the first job of a group may still be marked as behind.
+    const firsts = counts.workers === 0 ? await firstsWithoutTurn(reader) : [];
+    const count = Math.min(counts.waiting, sample.readyMin + firsts.length);
+    if (ready.length + firsts.length === 0) return { ...counts, ready: count };
+    const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
+    return { ...counts, ready: count, oldestReadyMs: Math.max(0, Math.round(store.clock.dateMs() - sinceMs)) };
+  } catch (error) {
+    // The user may have permissions for the counted prefixes alone.
+    if (error instanceof StoreError && error.kind === 'denied') return { ...counts, ready: counts.waiting };
+    throw error;
+  }
+}
+
+/** Reads the first jobs of a range below `jobs/`. The other prefixes have no more keys than that one, so the same limit covers the same ids. */
+async function sampleOf(reader: Reader, range: KeyRange, limit: number): Promise<Sample> {
+  const { keys } = reader;
+  const homes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
+  // A bound is moved without the prefix's last byte, which is a slash, or the digit 0 for the end of the prefix.
+  const stemBytes = octets(keys.of('jobs', '')).length - 1;
+  const moved = (key: Uint8Array, home: string): Uint8Array =>
+    new Uint8Array([...octets(home.slice(0, -1)), ...key.subarray(stemBytes)]);
+  const found = await reader.read(
+    homes.map((home) => ({ key: moved(range.key, home), rangeEnd: moved(range.rangeEnd, home), limit })),
+  );
+  const [jobs, ...others] = found as [RangeResult, ...RangeResult[]];
+  const idOf = ({ key }: KeyValue, at: number): string => textOf(key).slice(homes[at]?.length);
+  const held = new Set(others.flatMap(({ keyValues }, at) => keyValues.map((one) => idOf(one, at + 1))));
+  const unseen = others.reduce((sum, { count, keyValues }) => sum + count - keyValues.length, 0);
+  const ready = jobs.keyValues
+    .map((job) => ({ id: idOf(job, 0), revision: job.modRevision }))
+    .filter(({ id }) => !held.has(id));
+  return { revision: jobs.revision, jobs, ready, readyMin: Math.max(ready.length, jobs.count - held.size - unseen) };
+}
+
+/** Halves the range of ids until a sample has a ready job. Counting a range is cheap, so a few such jobs are found among a million others. */
+async function search(reader: Reader, all: KeyRange, whole: Sample): Promise<Sample> {
+  let [range, sample] = [all, whole];
+  for (let reads = 0; reads < READS_MAX && sample.readyMin > 0 && sample.jobs.count > SAMPLE_JOBS; reads += 3) {
+    const [last] = await reader.read([{ ...range, limit: 1, sortOrder: 'DESCEND' }]);
+    const middle = between(sample.jobs.keyValues[0]?.key ?? range.key, last?.keyValues[0]?.key ?? range.key);
+    const left = await sampleOf(reader, { ...range, rangeEnd: middle }, 1);
+    range = left.readyMin > 0 ? { ...range, rangeEnd: middle } : { ...range, key: middle };
+    sample = left.readyMin > 0 ? left : await sampleOf(reader, range, 1);
+  }
+  return sample === whole ? whole : await sampleOf(reader, range, SAMPLE_JOBS);
+}
+
+/** Returns a key that is greater than `first`, and not greater than `last`. */
+function between(first: Uint8Array, last: Uint8Array): Uint8Array {
+  const at = last.findIndex((byte, index) => byte !== first[index]);
+  if (at === -1) return last;
+  return new Uint8Array([...last.subarray(0, at), Math.ceil(((first[at] ?? 0) + (last[at] as number)) / 2)]);
+}
+
+/** Returns the first job of each line that has no `turn` key, unless that job is delayed. */
+async function firstsWithoutTurn(reader: Reader): Promise<readonly ReadyJob[]> {
+  const { keys } = reader;
+  const all = prefixRange(octets(keys.groups));
+  const lines = new Map<string, KeyValue[]>();
+  for (let [key, reads] = [all.key, 0]; reads < READS_MAX; reads++) {
+    const limit = reads === 0 ? SAMPLE_JOBS : PLACES_MAX;
+    const [{ keyValues, count }] = (await reader.read([{ ...all, key, limit, keysOnly: false }])) as [RangeResult];
+    let line: string | undefined;
+    for (const place of keyValues) {
+      line = keys.lineIn(textOf(place.key));
+      if (line !== undefined) lines.set(line, [...(lines.get(line) ?? []), place]);
+    }
+    if (line === undefined || count <= limit) break;
+    key = prefixRange(octets(line)).rangeEnd;
+  }
+  const firsts = [...lines].flatMap(([line, places]) => {
+    if (textOf((places[0] as KeyValue).key) === line) return [];
+    const [{ key, modRevision }] = places.toSorted(
+      (one, other) => one.modRevision - other.modRevision || Number(textOf(one.value)) - Number(textOf(other.value)),
+    ) as [KeyValue];
+    return { id: textOf(key).slice(line.length), revision: modRevision, line: { prefix: line, places } };
+  });
+  const delays = await reader.get(firsts.map(({ id }) => keys.of('delays', id)));
+  return firsts.filter((_, at) => delays[at] === undefined);
+}

@@ -1,0 +1,116 @@
+/**
+ * Tells since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a binary search of the
+ * store's history finds the revision, which is then given a time.
+ */
+import type { MessageInit, RangeRequest } from '@quorate/proto';
+import { textOf } from '../../arguments/values.js';
+import { StoreError } from '../../common/errors.js';
+import { octets } from '../../common/octets.js';
+import type { KeyValue } from '../../store/backend.js';
+import { type StoredJob, unparsedJobIn } from './keys.js';
+import type { Reader } from './reader.js';
+
+/** Most jobs whose history is searched. */
+const SEARCHED_MAX = 10;
+const MARKS = ['postponed', 'alone', 'shared'] as const;
+
+export interface ReadyJob {
+  readonly id: string;
+  /** A revision before which the job's present wait cannot have begun. */
+  readonly revision: number;
+  /** The job's line with the places that were read, in the order of their keys, if the job is first there and lacks the turn. */
+  readonly line?: { readonly prefix: string; readonly places: readonly KeyValue[] };
+}
+
+/** Returns the date at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are keys of any of the queue's jobs. */
+export async function readySince(
+  reader: Reader,
+  ready: readonly ReadyJob[],
+  sampled: readonly KeyValue[],
+  latest: number,
+): Promise<number> {
+  const { keys } = reader;
+  // The first jobs may all have come back just now, so the choice is spread over all ages.
+  const step = Math.ceil(ready.length / SEARCHED_MAX);
+  const chosen = ready.toSorted((one, other) => one.revision - other.revision).filter((_, at) => at % step === 0);
+  const marks = await reader.get(chosen.flatMap(({ id }) => MARKS.map((kind) => keys.mark(kind, id))));
+  let jobs: readonly ReadyJob[] = chosen.map((job, at) => {
+    const own = marks.slice(MARKS.length * at, MARKS.length * (at + 1));
+    return { ...job, revision: Math.max(job.revision, ...own.map((mark) => mark?.modRevision ?? 0)) };
+  });
+  let low = Math.min(...jobs.map(({ revision }) => revision));
+  let [high, isCompacted] = [Math.max(low, latest), false];
+  // Most jobs are ready from their last write on, so the search begins there.
+  for (let at = low; low < high; at = Math.floor((low + high) / 2)) {
+    const found = await unlessCompacted(readyAt(reader, jobs, at));
+    if (found !== undefined && found.length > 0) [jobs, high] = [found, at];
+    else [low, isCompacted] = [at + 1, found === undefined];
+  }
+  const { id, revision: written } = jobs.reduce((one, other) => (other.revision < one.revision ? other : one));
+  const revision = isCompacted ? Math.max(written, await turnOf(reader, id)) : high;
+  const dateMs = await reader.dateOf(revision);
+  if (dateMs !== undefined) return dateMs;
+
+  // Without dates, as at etcd, the times come from the queue's own keys.
+  const [delay] = (await before(reader, keys.of('delays', id), revision)) ?? [];
+  if (delay !== undefined) return Number(textOf(delay.value)) || reader.nowMs;
+  const later = sampled.filter(({ createRevision }) => createRevision >= revision);
+  const [next] = later.toSorted((one, other) => one.createRevision - other.createRevision);
+  if (next !== undefined) return (await addedAtOf(reader, next)) ?? reader.nowMs;
+  const job = isCompacted || revision === written ? await storedOf(reader, keys.of('jobs', id)) : undefined;
+  return job?.failedAt ?? (isCompacted ? job?.addedAt : undefined) ?? reader.nowMs;
+}
+
+/** Returns the jobs that were ready at an earlier revision. */
+async function readyAt(reader: Reader, jobs: readonly ReadyJob[], revision: number): Promise<readonly ReadyJob[]> {
+  const { keys } = reader;
+  const written = jobs.filter((job) => job.revision <= revision);
+  const ranges = written.flatMap(({ id, line }): MessageInit<RangeRequest>[] => [
+    { key: octets(keys.of('delays', id)) },
+    { key: octets(keys.of('claims', id)) },
+    line === undefined
+      ? { key: octets(keys.behind(id)) }
+      : { key: octets(line.prefix), rangeEnd: new Uint8Array([...(line.places.at(-1) as KeyValue).key, 0]) },
+  ]);
+  const found = await reader.read(ranges.map((range) => ({ ...range, revision, countOnly: true })));
+  return written.filter(({ line }, at) => {
+    const [delays, claims, inLine] = found.slice(3 * at, 3 * at + 3).map(({ count }) => count);
+    // A key that has left the line since then belonged to a job before this one.
+    const kept = line?.places.filter(({ modRevision }) => modRevision <= revision).length ?? 0;
+    return delays === 0 && claims === 0 && inLine === kept;
+  });
+}
+
+/** Returns the revision at which a job got its group's turn, or 0. */
+async function turnOf(reader: Reader, id: string): Promise<number> {
+  const group = (await storedOf(reader, reader.keys.of('jobs', id)))?.group;
+  return group === undefined ? 0 : ((await reader.get([reader.keys.line(group)]))[0]?.modRevision ?? 0);
+}
+
+/** Returns the date at which a job's key was created. That date is unknown after retry(), which keeps the first `addedAt`. */
+async function addedAtOf(reader: Reader, { key, createRevision }: KeyValue): Promise<number | undefined> {
+  const { keys } = reader;
+  const id = textOf(key).slice(keys.of('jobs', '').length);
+  const [failed] = (await before(reader, keys.of('failed', id), createRevision)) ?? [];
+  return failed === undefined ? (await storedOf(reader, keys.of('jobs', id)))?.addedAt : undefined;
+}
+
+async function storedOf(reader: Reader, name: string): Promise<StoredJob | undefined> {
+  const [found] = await reader.get([name], { keysOnly: false });
+  return found && unparsedJobIn(found.value);
+}
+
+function before(
+  reader: Reader,
+  name: string,
+  revision: number,
+): Promise<readonly (KeyValue | undefined)[] | undefined> {
+  return unlessCompacted(reader.get([name], { revision: revision - 1, keysOnly: false }));
+}
+
+function unlessCompacted<Result>(read: Promise<Result>): Promise<Result | undefined> {
+  return read.catch((error: unknown) => {
+    if (error instanceof StoreError && error.code === 'compacted') return undefined;
+    throw error;
+  });
+}

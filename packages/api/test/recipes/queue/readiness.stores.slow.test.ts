@@ -1,0 +1,47 @@
+/** Tests the ready jobs of counts() at every kind of store. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { QueueKeys } from '@quorate/api/recipes/queue/keys';
+import { Reader } from '@quorate/api/recipes/queue/reader';
+import { connect } from '@quorate/client';
+import { QUORATE_ETCD } from '@quorate/testkit';
+import { addUser, openClients, STORES } from '../../stores.js';
+
+const delayMs = 3_600_000;
+
+for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
+  test(`counts() finds the ready jobs and their age at ${kind.name}`, { skip: kind.skip }, async (t) => {
+    const opened = await kind.open();
+    t.after(() => opened.close());
+    const { store, root } = opened;
+    const queue = store.queue('app/q');
+    await queue.addMany(Array.from({ length: 400 }, (_, value) => ({ value, id: `a${value}`, group: 'g' })));
+    // The job looks as if it had been added in 1970.
+    await store.kv.put('app/q/delays/z', String(store.clock.dateMs() + delayMs));
+    await store.kv.put('app/q/jobs/z', JSON.stringify({ value: 0, failures: 0, addedAt: 7 }));
+    assert.equal((await queue.counts()).ready, 1);
+    await store.kv.put('app/other', '');
+    await root.kv.compact((await store.kv.put('app/q/.queue/groups/g/', 'another job')).revision);
+    await queue.promote('z');
+    const { ready, oldestReadyMs = Infinity } = await queue.counts();
+    assert.deepEqual([ready, oldestReadyMs < delayMs], [1, true]);
+
+    const { revision } = await store.kv.put('app/other', '');
+    const dateMs = await new Reader(store, new QueueKeys('app/q'), () => ({})).dateOf(revision);
+    assert.equal(dateMs === undefined, /etcd|shared/.test(kind.name));
+  });
+}
+
+test('a user who may read only the counted prefixes gets the waiting jobs as ready', async (t) => {
+  const { root, reach, close } = await openClients(QUORATE_ETCD, 'with users');
+  t.after(close);
+  const kinds = ['jobs/', 'claims/', 'delays/', 'failed/', '.queue/results/', '.queue/workers/', '.queue/paused'];
+  const prefixes = kinds.map((kind) => `q/${kind}`);
+  const store = await connect({ ...reach, ...(await addUser(root, 'counter', prefixes)) });
+  await root.queue('q').add(1);
+  const counts = await store
+    .queue('q')
+    .counts()
+    .finally(() => store.close());
+  assert.deepEqual(counts, { running: 0, waiting: 1, delayed: 0, failed: 0, workers: 0, paused: false, ready: 1 });
+});
