@@ -40,15 +40,34 @@ test('a queue has its counts, its oldest waiting job, and its jobs in the order 
   const ids = idsTo(60).toReversed();
   for (const id of ids) await queue.add({ id }, { id });
   await page.call('job/add', { queue: 'q', json: '"first"', id: 'urgent', priority: 5 });
-  const oldest = { addedAt: (await queue.get('00059'))?.addedAt, isExact: true };
-  const row = { name: 'q', running: 0, waiting: 61, delayed: 1, failed: 0, workers: 0, paused: false, oldest };
-  assert.deepEqual(await page.call('queues'), { rows: [row], total: 1 });
+  const listed = await page.call('queues');
+  const oldest = { waitedMs: listed.rows[0].oldest.waitedMs, isExact: true };
+  const row = {
+    name: 'q',
+    running: 0,
+    waiting: 61,
+    delayed: 1,
+    failed: 0,
+    workers: 0,
+    paused: false,
+    ready: 61,
+    oldest,
+  };
+  assert.deepEqual(listed, { rows: [row], total: 1 });
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'waiting' }, 'id'), ['urgent', ...ids]);
 
   await page.call('job/change', { queue: 'q', id: 'a delayed', change: 'promote' });
   await page.call('job/change', { queue: 'q', id: 'urgent', change: 'remove' });
   await page.call('queue/change', { name: 'q', change: 'pause' });
-  assert.deepEqual(await queue.counts(), { running: 0, waiting: 61, delayed: 0, failed: 0, workers: 0, paused: true });
+  assert.deepEqual(await queue.counts(), {
+    running: 0,
+    waiting: 61,
+    delayed: 0,
+    failed: 0,
+    workers: 0,
+    paused: true,
+    ready: 0,
+  });
   assert.deepEqual(await page.call('job', { queue: 'q', id: 'urgent' }), {});
   const refusals = [
     await page.outcome('job/change', { queue: 'q', id: '00001', change: 'retry' }),
@@ -118,7 +137,20 @@ test('a long queue is listed by id, also where few of its jobs wait', async (t) 
   );
   assert.equal((await page.call('jobs', { queue: 'q', state: 'waiting' })).order, 'id');
   assert.deepEqual(await all(page, 'jobs', { queue: 'q', state: 'waiting' }, 'id'), waiting);
-  assert.deepEqual((await page.call('queue', { name: 'q' })).queue.oldest, { addedAt: 7, isExact: false });
+  const { ready, oldest } = (await page.call('queue', { name: 'q' })).queue;
+  assert.deepEqual([ready, oldest.isExact], [waiting.length, false]);
+});
+
+test('the largest groups come first, each with its first job, for a visitor who may read the queue', async (t) => {
+  const { store, page } = await runPage(t, { users: { anna: { 'q/': 'read' }, bob: { 'r/': 'read' } } });
+  const nameOf = (size: number): string => `é/%2F${size}`;
+  for (let size = 1; size <= 12; size++)
+    await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: nameOf(size) })));
+  await store.kv.put('q/.queue/groups/no line', '');
+  const { rows, total } = await (await page.logIn('anna')).call('queue/groups', { name: 'q' });
+  assert.deepEqual([total, rows.map(({ jobs }: Row) => jobs)], [12, [12, 11, 10, 9, 8, 7, 6, 5, 4, 3]]);
+  assert.deepEqual(rows[0], { name: nameOf(12), jobs: 12, first: { id: '12-00000', state: 'waiting' } });
+  assert.equal(await (await page.logIn('bob')).outcome('queue/groups', { name: 'q' }), '403 permission-denied');
 });
 
 test('a list has only the beginning of large values, and ends early', async (t) => {
@@ -189,6 +221,7 @@ test('queues come in pages, and a filter finds them', async (t) => {
 
 const reads = (name: string): Record<string, object> => ({
   queue: { name },
+  'queue/groups': { name },
   jobs: { queue: name, state: 'waiting' },
   job: { queue: name, id: 'j' },
   schedule: { name },

@@ -1,8 +1,9 @@
 /** Tests the pages of queues, schedules, locks and leases in a browser. */
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
+import { JobError } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
-import { browserTest, checkAccessibility, type Page } from './harness.js';
+import { browserTest, checkAccessibility, type Page, screenshot } from './harness.js';
 
 /** The harness fails a test whose page loads this image. */
 const HTML = '<img src="http://localhost:1/x"><b>bold</b>';
@@ -82,6 +83,56 @@ browserTest('a failed job is retried, and a worker finishes it', async ({ t, sto
   await waitUntil(async () => !(await queue.counts()).paused, 'the queue is resumed');
   assert.equal(done.length, 3);
 });
+
+browserTest('a queue says that its jobs wait behind a postponed one, and why', async ({ t, store, open, mode }) => {
+  const queue = store.queue('behind');
+  const sizes = { [HTML]: 601, 'shop-7': 12, 'shop-9': 1 };
+  for (const [group, length] of Object.entries(sizes))
+    await queue.addMany(Array.from({ length }, (_, order) => ({ value: { order }, group })));
+  const postpone = (): never => {
+    throw new JobError(`HTTP 429 ${HTML}`, { postponeMs: ttlMs });
+  };
+  void queue.work(postpone, { parallel: 14, ttlMs, signal: signalOf(t), onFailure: () => {} });
+  await waitUntil(async () => (await queue.counts()).delayed === 3, 'the first jobs are postponed');
+
+  const page = await open('queues?name=behind&state=delayed');
+  const notice = page.locator('.notice', { hasText: '611 jobs wait behind the first job of their group.' });
+  await notice.getByText(`HTTP 429 ${HTML}`).waitFor();
+  await page.getByRole('table', { name: 'Delayed jobs' }).getByText(`HTTP 429 ${HTML}`).first().waitFor();
+  const largest = page.getByRole('table', { name: 'Largest groups' }).getByRole('row').nth(1);
+  await largest.getByRole('cell', { name: '601', exact: true }).waitFor();
+  await assertNoMarkup(page);
+  if (mode === 'plain') await checkAccessibility(page);
+  await screenshot(page, 'queue-behind');
+  await largest.click();
+  await page.getByLabel('Details').getByText(`HTTP 429 ${HTML}`).waitFor();
+  assert.equal(await page.getByLabel('Show one group').inputValue(), HTML);
+});
+
+browserTest(
+  'a queue says that its jobs wait for a worker, a free slot, the rate limit or the end of a pause',
+  async ({ t, store, open }) => {
+    const queue = store.queue('limited', { rateLimit: { count: 2, perMs: ttlMs } });
+    await queue.addMany(Array.from({ length: 5 }, (_, order) => ({ value: { order } })));
+    const page = await open('queues?name=limited');
+    const shows = async (picture: string, text: string): Promise<void> => {
+      await page.locator('.notice', { hasText: text }).waitFor();
+      assert.equal(await page.locator('.notice').count(), 1);
+      await screenshot(page, picture);
+    };
+    await shows('queue-no-worker', 'No worker takes the 5 waiting jobs.');
+    let finish = (): void => {};
+    const finished = new Promise<void>((resolve) => (finish = resolve));
+    t.after(finish);
+    void queue.work(() => finished, { ttlMs, signal: signalOf(t) });
+    await shows('queue-busy', '4 ready jobs wait for a free worker.');
+    finish();
+    await shows('queue-rate-limit', '3 ready jobs wait for the rate limit.');
+    await queue.pause();
+    await shows('queue-paused', 'This queue is paused.');
+  },
+  ['plain'],
+);
 
 browserTest('a schedule is shown in words, and runs now', async ({ t, store, open, mode }) => {
   const name = `yearly/${HTML}`;

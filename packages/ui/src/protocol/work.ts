@@ -26,8 +26,10 @@ export interface QueueRow extends Readonly<Record<OpenState, number>> {
   readonly done?: number | undefined;
   readonly workers: number;
   readonly paused: boolean;
-  /** The oldest waiting job. `isExact` is false in a large queue, which may have an older one. */
-  readonly oldest?: { readonly addedAt: number; readonly isExact: boolean } | undefined;
+  /** Number of waiting jobs that could start now. */
+  readonly ready: number;
+  /** The wait of the oldest ready job. `isExact` is false in a large queue, which may have an older one. */
+  readonly oldest?: { readonly waitedMs: number; readonly isExact: boolean } | undefined;
   /** What is wrong with a stored record of the queue. */
   readonly problem?: string | undefined;
 }
@@ -63,6 +65,23 @@ export interface Job extends JobText {
   readonly doneAt?: number | undefined;
   readonly dueAt?: number | undefined;
   readonly process?: string | undefined;
+}
+
+export interface JobGroup {
+  readonly name: string;
+  /** Number of running, waiting and delayed jobs. */
+  readonly jobs: number;
+  /** The job for which the others wait. Absent while no such job is known, as between two turns. */
+  readonly first?: Pick<Job, 'id' | 'state' | 'error' | 'dueAt'> | undefined;
+}
+
+export interface LargestGroups {
+  /** Largest first. */
+  readonly rows: readonly JobGroup[];
+  /** Number of groups that were compared. */
+  readonly total: number;
+  /** Whether the queue has further groups. */
+  readonly isMore: boolean;
 }
 
 export type JobChange = 'retry' | 'promote' | 'remove';
@@ -154,7 +173,12 @@ export type WorkCalls = {
   'work/problems': { request: Nothing; response: WorkProblems };
   queues: { request: NamesRequest; response: Paged<QueueRow> };
   /** The counts are of `revision` or later. */
-  queue: { request: { name: string }; response: { queue: QueueRow; workers: readonly Worker[]; revision: number } };
+  /** `usedUp` is a worker's rate limit that lets no job start now. */
+  queue: {
+    request: { name: string };
+    response: { queue: QueueRow; workers: readonly Worker[]; usedUp?: Worker['rateLimit']; revision: number };
+  };
+  'queue/groups': { request: { name: string }; response: LargestGroups };
   'queue/change': { request: { name: string; change: 'pause' | 'resume' }; response: Nothing };
   /** `order` is `id` if the jobs are too many to sort. A page may be short, or even empty, although it has a `next`. */
   jobs: {

@@ -1,14 +1,8 @@
-/** A store for the views of records. It measures each read before it copies anything, because any client decides what is below a name. */
+/** A store for the views of records. It refuses reads that are too large. */
 import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
 import { MemberBackend } from '@quorate/replica/serving';
-import { nextSlice, type Operation } from '@quorate/store';
+import { readLimitOf } from '../../common/read-limits.js';
 import type { PageCallContext } from '../common/call.js';
-
-/** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
-const KEYS_MAX = 20_000;
-/** Most bytes that the keys of one read have on average, and beyond that in all. A key is copied several times, also as text. */
-const KEY_BYTES_MAX = 1024;
-const LONG_KEYS_BYTES_MAX = 64 * 1024;
 
 class BoundedStore extends Store {
   override async close(): Promise<void> {}
@@ -16,29 +10,7 @@ class BoundedStore extends Store {
 
 /** Returns a store that refuses a read of more than `bytesMax` of keys and values. The store ends with the call. */
 export function boundedStore({ door, signal }: PageCallContext, bytesMax: number): Store {
-  const checkRead = (read: Operation): void => {
-    let [keys, keyBytes, bytes] = [0, 0, 0];
-    const measure = (operation: Operation): void => {
-      if (operation.kind === 'txn') for (const nested of [...operation.success, ...operation.failure]) measure(nested);
-      if (operation.kind !== 'range' || operation.countOnly) return;
-      // A sorted read looks at its whole range, whatever its limit.
-      const limit = operation.sortTarget === 'key' ? operation.limit : 0;
-      const walk = door.store().walkRange({ ...operation, limit, sortOrder: 'none', sortTarget: 'key' });
-      // The read itself reports an error.
-      if ('kind' in walk) return;
-      while (!walk.isDone) {
-        for (const { key, value } of nextSlice(walk)) {
-          keys += 1;
-          keyBytes += key.length;
-          bytes += key.length + value.length;
-        }
-        if (keys <= KEYS_MAX && bytes <= bytesMax && keyBytes <= keys * KEY_BYTES_MAX + LONG_KEYS_BYTES_MAX) continue;
-        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys of ${KEY_BYTES_MAX} bytes on average, with ${bytesMax} bytes in all`;
-        throw new StoreError('answer-too-large', 'invalid', message);
-      }
-    };
-    measure(read);
-  };
+  const checkRead = readLimitOf(door, bytesMax);
   const backend = new MemberBackend(door, { clock: systemClock, name: 'web page', checkRead });
   onAbort(signal, () => backend.end());
   return new BoundedStore(backend);
@@ -49,7 +21,12 @@ export async function unlessBad<Row>(read: Promise<Row>, bad: (problem: string) 
   try {
     return await read;
   } catch (error) {
-    if (error instanceof StoreError && error.code === 'answer-too-large') return bad(error.message);
-    throw error;
+    return bad(problemOf(error));
   }
+}
+
+/** Returns the reason why records cannot be shown, and throws any other error. */
+export function problemOf(error: unknown): string {
+  if (error instanceof StoreError && error.code === 'answer-too-large') return error.message;
+  throw error;
 }

@@ -8,6 +8,7 @@ import type { WorkCalls } from '@quorate/ui/protocol/work';
 import { bytesArgument, checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { parsedJson } from '../common/json.js';
+import { largestGroups } from './groups.js';
 import { listLeases, revokeLease, showLease } from './leases.js';
 import { listLocks, showLock } from './locks.js';
 import { changeFailed, removeGroup } from './many-jobs.js';
@@ -44,6 +45,7 @@ export const WORK_CALLS: PageCallTable<WorkCalls> = {
 
   queues: read(NAMES, listQueues, { isSlow: true }),
   queue: read({ name }, showQueue),
+  'queue/groups': read({ name }, largestGroups, { isSlow: true }),
   'queue/change': write({ name, change: checks.oneOf('pause', 'resume') }, (given, { store, signal }) =>
     done(store.queue(given.name)[given.change]({ signal })),
   ),

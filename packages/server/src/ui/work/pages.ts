@@ -36,9 +36,9 @@ export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest)
 }
 
 /** Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also a turn. */
-export async function rowsOf<Row>(
-  names: readonly string[],
-  read: (name: string) => Promise<Row>,
+export async function rowsOf<Name, Row>(
+  names: readonly Name[],
+  read: (name: Name) => Promise<Row>,
   together: number = 5,
 ): Promise<Row[]> {
   const rows: Row[] = [];

@@ -43,7 +43,7 @@ function visitKeys(context: PageCallContext, prefix: string, visit: (key: Buffer
   });
 }
 
-function countBelow({ door }: PageCallContext, prefix: string): number {
+export function countBelow({ door }: PageCallContext, prefix: string): number {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(keyOf(prefix)));
   const result = door.store().range(rangeOf(key, rangeEnd, { countOnly: true }));
   return result.kind === 'range' ? result.count : 0;

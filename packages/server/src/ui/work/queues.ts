@@ -3,14 +3,15 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store } from '@quorate/api';
 import { clipped } from '@quorate/api/common/records';
 import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
-import { idsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
+import { idsOf, stateCountsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
+import { SAMPLE_JOBS } from '@quorate/api/recipes/queue/readiness';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import { windowOf } from '@quorate/api/recipes/queue/windows';
-import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls } from '@quorate/ui/protocol/work';
+import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
-import { boundedStore, unlessBad } from './bounded-store.js';
+import { boundedStore, problemOf, unlessBad } from './bounded-store.js';
 import { timesOf } from './leases.js';
 import { listRows, PAGE_ROWS } from './pages.js';
 
@@ -18,9 +19,7 @@ type RequestOf<Name extends keyof WorkCalls> = WorkCalls[Name]['request'];
 type ResponseOf<Name extends keyof WorkCalls> = WorkCalls[Name]['response'];
 
 /** Most jobs that a list sorts by their turn. A longer list is in the order of ids. */
-const SORTED_MAX = 2_000;
-/** Number of jobs among which the oldest is sought. */
-const SAMPLE_JOBS = 500;
+export const SORTED_MAX = 2_000;
 /** Most windows of SORTED_MAX jobs that one call looks through for a page of waiting jobs. */
 const WINDOWS_MAX = 10;
 /** Bytes of values and results after which a page of jobs ends early. */
@@ -38,22 +37,18 @@ const NO_JOB = 'this record is not a job, so no worker runs it';
 const POSITION = '#';
 
 async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
-  const queue = store.queue(name);
-  const counts = await queue.counts({ signal });
-  if (counts.waiting === 0) return { name, ...counts };
-  const keys = new QueueKeys(name);
-  const findOldest = async (): Promise<Partial<QueueRow>> => {
-    const { jobs, next } = await windowOf(store, keys, { state: 'waiting', keysMax: SAMPLE_JOBS, signal });
-    const revision = Math.min(...jobs.map((job) => job.revision));
-    const first = jobs.find((job) => job.revision === revision);
-    const addedAt = first && (await storedJobOf(store, keys, first.id, { signal }, unparsedJobIn))?.addedAt;
-    return { oldest: addedAt === undefined ? undefined : { addedAt, isExact: next === undefined } };
-  };
-  return { name, ...counts, ...(await unlessBad(findOldest(), (problem) => ({ problem }))) };
+  try {
+    const { oldestReadyMs: waitedMs, ...counts } = await store.queue(name).counts({ signal });
+    const isExact = counts.waiting + counts.running + counts.delayed <= SAMPLE_JOBS;
+    return { name, ...counts, oldest: waitedMs === undefined ? undefined : { waitedMs, isExact } };
+  } catch (error) {
+    const problem = problemOf(error);
+    return { name, ...(await stateCountsOf(store, new QueueKeys(name), { signal })), ready: 0, problem };
+  }
 }
 
 function badRowOf(name: string, problem: string): QueueRow {
-  return { name, running: 0, waiting: 0, delayed: 0, failed: 0, workers: 0, paused: false, problem };
+  return { name, running: 0, waiting: 0, delayed: 0, failed: 0, workers: 0, paused: false, ready: 0, problem };
 }
 
 export function listQueues(request: NamesRequest, context: PageCallContext): Promise<Paged<QueueRow>> {
@@ -79,6 +74,7 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,
+    usedUp: await usedUpLimitOf(name, workers, context),
     workers: workers.map(({ process, startedAt, parallel, attempts, rateLimit, keepDoneMs }) => ({
       process,
       startedAt,
@@ -90,13 +86,28 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   };
 }
 
+/** Returns the first worker's rate limit if that of every worker is used up. */
+async function usedUpLimitOf(
+  name: string,
+  workers: readonly Pick<Worker, 'rateLimit'>[],
+  { store, signal }: PageCallContext,
+): Promise<Worker['rateLimit']> {
+  const limits = new Map(workers.map(({ rateLimit }) => [JSON.stringify(rateLimit), rateLimit]));
+  for (const limit of limits.values()) {
+    if (limit === undefined) return undefined;
+    const prefix = `${new QueueKeys(name).permits}${Math.ceil(limit.perMs)}/`;
+    if ((await store.kv.range({ prefix, countOnly: true, signal })).count < limit.count) return undefined;
+  }
+  return workers[0]?.rateLimit;
+}
+
 /** Presents a record that is no job as a job with an error, so that the visitor can see and remove it. */
 function shownJobIn(bytes: Uint8Array): StoredJob {
   const start = (): string => Buffer.from(bytes.subarray(0, PREVIEW_CHARS)).toString();
   return unparsedJobIn(bytes) ?? { value: JSON.stringify(start()), failures: 0, error: NO_JOB };
 }
 
-async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSignal): Promise<Job | undefined> {
+export async function jobOf(store: Store, keys: QueueKeys, id: string, signal: AbortSignal): Promise<Job | undefined> {
   const found = await storedJobOf<string>(store, keys, id, { signal }, shownJobIn);
   if (found === undefined) return undefined;
   const { value, result, ...job } = found;
@@ -129,7 +140,7 @@ async function sortedIdsOf(
     const { count } = await store.kv.range({ prefix: keys.line(group), countOnly: true, signal });
     return count <= SORTED_MAX ? await idsInLine(store, keys.line(group), { signal }) : undefined;
   }
-  const counts = await store.queue(queue).counts({ signal });
+  const counts = await stateCountsOf(store, keys, { signal });
   const keyCount = state === 'waiting' ? counts.waiting + counts.running + counts.delayed : (counts[state] ?? 0);
   return keyCount <= SORTED_MAX ? await idsOf(store, keys, state, { signal }) : undefined;
 }

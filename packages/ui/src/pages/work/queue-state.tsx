@@ -1,6 +1,5 @@
 /** Shows the state of a queue, in the list of queues and on the queue's own page. */
 import type { VNode } from 'preact';
-import { now } from '../../common/clock.js';
 import { formatAge } from '../../common/format.js';
 import { Pill, Status, type Tone } from '../../kit/index.js';
 import type { JobState, OpenState, QueueRow } from '../../protocol/work.js';
@@ -36,7 +35,7 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
 
 export function OldestAge({ queue: { oldest } }: { readonly queue: QueueRow }): VNode {
   if (oldest === undefined) return <span class="muted">–</span>;
-  const age = formatAge(now.value - oldest.addedAt);
+  const age = formatAge(oldest.waitedMs);
   return oldest.isExact ? (
     <span>{age}</span>
   ) : (

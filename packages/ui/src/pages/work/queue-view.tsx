@@ -2,7 +2,7 @@
 import type { VNode } from 'preact';
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { call, type PageResponseOf } from '../../common/calls.js';
-import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
+import { formatNumber, formatSetting } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
 import { route, setParams } from '../../common/route.js';
 import { endpoint } from '../../common/session.js';
@@ -15,7 +15,6 @@ import {
   KeyText,
   Loaded,
   NothingFound,
-  Notice,
   Page,
   SearchInput,
   Section,
@@ -26,8 +25,10 @@ import {
 import type { Job, JobState, QueueRow, Worker } from '../../protocol/work.js';
 import { AddJob, ListActions } from './job-changes.js';
 import { JobPanel } from './job-panel.js';
-import { LIVE, pagerOf, program, timeWidth } from './parts.js';
-import { isDeserted, OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
+import { LIVE, LIVE_LIST, pagerOf, program, timeWidth } from './parts.js';
+import { Groups } from './queue-groups.js';
+import { OldestAge, QueueState, STATES, WORDS } from './queue-state.js';
+import { WhyJobsWait } from './why-jobs-wait.js';
 
 const TABS: readonly JobState[] = [...STATES, 'done'];
 
@@ -71,7 +72,15 @@ function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>
   if (state === 'done')
     return [...names, RESULT, { ...VALUE, needs: 'wide' }, timeColumn('Finished', (job) => job.doneAt)];
   if (state === 'running') return [...names, { ...VALUE, needs: 'wide' }, WORKER, added];
-  if (state === 'delayed') return [...names, VALUE, timeColumn('Due', (job) => job.dueAt)];
+  if (state === 'delayed') {
+    const details: readonly Column<Job>[] = jobs.some((job) => job.error !== undefined)
+      ? [
+          { ...ERROR, title: 'Reason' },
+          { ...VALUE, needs: 'wide' },
+        ]
+      : [VALUE];
+    return [...names, ...details, timeColumn('Due', (job) => job.dueAt)];
+  }
   return [...names, VALUE, ...(jobs.some((job) => job.priority !== 0) ? [PRIORITY] : []), added];
 }
 
@@ -99,27 +108,6 @@ function workerColumns(workers: readonly Worker[]): readonly Column<Worker>[] {
     ...(workers.some((worker) => worker.keepDoneMs) ? [KEEPS_DONE] : []),
     timeColumn('Started', (worker) => worker.startedAt),
   ];
-}
-
-function Problems({ queue }: { readonly queue: QueueRow }): VNode | null {
-  if (queue.problem !== undefined)
-    return (
-      <Notice tone="bad" title="A stored record is bad.">
-        {queue.problem}
-      </Notice>
-    );
-  if (queue.paused)
-    return (
-      <Notice title="This queue is paused.">
-        Workers start no job. Running jobs go on, and jobs can still be added.
-      </Notice>
-    );
-  if (!isDeserted(queue) || queue.waiting === 0) return null;
-  return (
-    <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
-      Start a process that calls <code>work()</code> on this queue.
-    </Notice>
-  );
 }
 
 function FindJob(): VNode {
@@ -206,7 +194,7 @@ function Summary({ queue }: { readonly queue: QueueRow }): VNode {
       <QueueState queue={queue} />
       {queue.oldest && (
         <span>
-          · The oldest job has waited <OldestAge queue={queue} />
+          · The oldest ready job has waited <OldestAge queue={queue} />
         </span>
       )}
     </span>
@@ -225,8 +213,9 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   }, [state, params.state]);
   const group = params.group || undefined;
   const jobs = useCall('jobs', state && { queue: name, state, group, after: params.after }, LIVE);
+  const groups = useCall('queue/groups', { name }, LIVE_LIST);
   const path = useMemo(() => [{ label: <KeyText value={name} /> }], [name]);
-  const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload()]);
+  const reload = (): Promise<unknown> => Promise.all([details.reload(), jobs.reload(), groups.reload()]);
   const toggle = async (): Promise<void> => {
     await call('queue/change', { name, change: queue?.paused ? 'resume' : 'pause' });
     await details.reload();
@@ -249,10 +238,10 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   return (
     <Page title={<KeyText value={name} />} path={path} summary={summary} actions={actions} panel={panel}>
       <Loaded resource={details}>
-        {({ queue: counts, workers, revision }) =>
+        {({ queue: counts, workers, usedUp, revision }) =>
           state && (
             <>
-              <Problems queue={counts} />
+              <WhyJobsWait queue={counts} workers={workers} usedUp={usedUp} groups={groups.data?.rows ?? []} />
               <StateTabs counts={counts} state={state} />
               <div class="work-tools row">
                 <Filters />
@@ -269,6 +258,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
                 )}
               </div>
               <Loaded resource={jobs}>{(page) => <Jobs state={state} page={page} />}</Loaded>
+              {groups.data && <Groups groups={groups.data} />}
               {workers.length > 0 && <Workers workers={workers} count={counts.workers} />}
             </>
           )

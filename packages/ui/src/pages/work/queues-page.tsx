@@ -53,7 +53,7 @@ function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
     { ...countColumn('running'), needs: 'medium' },
     { ...countColumn('delayed'), needs: 'wide' },
     {
-      title: 'Oldest waiting',
+      title: 'Oldest ready',
       kind: 'number',
       width: 120,
       needs: 'medium',

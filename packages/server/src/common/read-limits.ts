@@ -1,0 +1,37 @@
+/** Measures a read of a recipe's records before anything is copied, because any client decides what is below a name. */
+import { StoreError } from '@quorate/api';
+import type { ServedDoor } from '@quorate/replica';
+import { nextSlice, type Operation } from '@quorate/store';
+
+/** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
+const KEYS_MAX = 20_000;
+/** Most bytes that the keys of one read have on average, and beyond that in all. A key is copied several times, also as text. */
+const KEY_BYTES_MAX = 1024;
+const LONG_KEYS_BYTES_MAX = 64 * 1024;
+
+/** Returns a `checkRead` for MemberBackend, which refuses a read of more than `bytesMax` of keys and values. */
+export function readLimitOf(door: Pick<ServedDoor, 'store'>, bytesMax: number): (read: Operation) => void {
+  return (read: Operation): void => {
+    let [keys, keyBytes, bytes] = [0, 0, 0];
+    const measure = (operation: Operation): void => {
+      if (operation.kind === 'txn') for (const nested of [...operation.success, ...operation.failure]) measure(nested);
+      if (operation.kind !== 'range' || operation.countOnly) return;
+      // A sorted read looks at its whole range, whatever its limit.
+      const limit = operation.sortTarget === 'key' ? operation.limit : 0;
+      const walk = door.store().walkRange({ ...operation, limit, sortOrder: 'none', sortTarget: 'key' });
+      // The read itself reports an error.
+      if ('kind' in walk) return;
+      while (!walk.isDone) {
+        for (const { key, value } of nextSlice(walk)) {
+          keys += 1;
+          keyBytes += key.length;
+          bytes += key.length + value.length;
+        }
+        if (keys <= KEYS_MAX && bytes <= bytesMax && keyBytes <= keys * KEY_BYTES_MAX + LONG_KEYS_BYTES_MAX) continue;
+        const message = `the stored records are too large to show; allowed: ${KEYS_MAX} keys of ${KEY_BYTES_MAX} bytes on average, with ${bytesMax} bytes in all`;
+        throw new StoreError('answer-too-large', 'invalid', message);
+      }
+    };
+    measure(read);
+  };
+}

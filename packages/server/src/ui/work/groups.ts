@@ -1,0 +1,75 @@
+/** Finds a queue's largest groups. A group costs a few lookups, however many jobs it has. */
+import type { Store } from '@quorate/api';
+import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
+import { isGroup, QueueKeys } from '@quorate/api/recipes/queue/keys';
+import { BYTES_PER_WORK, SEEK_WORK } from '@quorate/store/browse/view';
+import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import type { JobGroup, LargestGroups } from '@quorate/ui/protocol/work';
+import type { PageCallContext } from '../common/call.js';
+import { boundedStore, unlessBad } from './bounded-store.js';
+import { keyOf, rowsOf } from './pages.js';
+import { countBelow } from './problems.js';
+import { jobOf, READ_BYTES_MAX, SORTED_MAX } from './queues.js';
+import { inSlices } from './slices.js';
+
+/** Most groups that are compared, and most that are shown. */
+const COMPARED_MAX = 10_000;
+const SHOWN_MAX = 10;
+
+export async function largestGroups(
+  { name }: { readonly name: string },
+  context: PageCallContext,
+): Promise<LargestGroups> {
+  const { signal } = context;
+  const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(name)];
+  // This read also checks the visitor's permission, which the walk does not.
+  const { count } = await store.kv.range({ prefix: keys.groups, countOnly: true, signal });
+  if (count === 0) return { rows: [], total: 0, isMore: false };
+  const found = await rank(keys, context);
+  const withFirst = async (group: JobGroup): Promise<JobGroup> => ({
+    ...group,
+    first: await unlessBad(firstOf(store, keys, group, signal), () => undefined),
+  });
+  return { ...found, rows: await rowsOf(found.rows, withFirst, 1) };
+}
+
+/** A line has one key for each job: the `turn` key for the first, and a place for each other. */
+function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups> {
+  const prefix = keyOf(keys.groups);
+  return inSlices(context, function* (view) {
+    const rows: JobGroup[] = [];
+    let total = 0;
+    const walk = view.walk(view.shown([prefixInterval(prefix)]), view.revision);
+    for (let left = COMPARED_MAX, key = walk.key; key !== undefined && left > 0; left--, key = walk.key) {
+      if (view.spend(2 * SEEK_WORK + key.length / BYTES_PER_WORK)) yield;
+      const slash = key.indexOf('/', prefix.length);
+      if (slash === -1) {
+        walk.next();
+        continue;
+      }
+      walk.seek(prefixInterval(key.slice(0, slash + 1)).end);
+      const escaped = Buffer.from(key.slice(prefix.length, slash), 'latin1').toString();
+      const name = escaped.replaceAll(/%25|%2F/g, decodeURIComponent);
+      const jobs = isGroup(name) ? countBelow(context, keys.line(name)) : 0;
+      if (jobs === 0) continue;
+      total += 1;
+      rows.splice(rows.findLastIndex((other) => other.jobs >= jobs) + 1, 0, { name, jobs });
+      rows.splice(SHOWN_MAX);
+    }
+    return { rows, total, isMore: walk.key !== undefined };
+  });
+}
+
+async function firstOf(
+  store: Store,
+  keys: QueueKeys,
+  group: JobGroup,
+  signal: AbortSignal,
+): Promise<JobGroup['first']> {
+  const line = keys.line(group.name);
+  let id = (await store.kv.get(line, { signal }))?.value.toString();
+  // No job has the turn until a worker runs.
+  if (id === undefined && group.jobs <= SORTED_MAX) [id] = await idsInLine(store, line, { signal });
+  const job = id === undefined ? undefined : await jobOf(store, keys, id, signal);
+  return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt };
+}

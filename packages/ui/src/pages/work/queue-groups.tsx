@@ -1,0 +1,31 @@
+/** The largest groups of a queue, each with the job for which its other jobs wait. */
+import type { VNode } from 'preact';
+import { formatNumber } from '../../common/format.js';
+import { setParams } from '../../common/route.js';
+import { type Column, KeyText, Section, Table } from '../../kit/index.js';
+import type { JobGroup, LargestGroups } from '../../protocol/work.js';
+import { WORDS } from './queue-state.js';
+
+const COLUMNS: readonly Column<JobGroup>[] = [
+  { title: 'Group', cell: ({ name }) => <KeyText value={name} /> },
+  { title: 'Jobs', kind: 'number', width: 84, cell: ({ jobs }) => formatNumber(jobs) },
+  { title: 'First job', needs: 'wide', cell: ({ first }) => first && <KeyText value={first.id} /> },
+  { title: 'Its state', width: 96, cell: ({ first }) => first && WORDS[first.state] },
+  { title: 'Reason', needs: 'medium', cell: ({ first }) => <span title={first?.error}>{first?.error}</span> },
+];
+
+export function Groups({ groups: { rows, total, isMore } }: { readonly groups: LargestGroups }): VNode | null {
+  if (rows.length === 0) return null;
+  const all = `${isMore ? 'the first ' : ''}${formatNumber(total)}`;
+  return (
+    <Section title="Largest groups" summary={total > rows.length && `${rows.length} of ${all}`}>
+      <Table
+        label="Largest groups"
+        columns={COLUMNS}
+        rows={rows}
+        rowKey={({ name }) => name}
+        onOpen={({ name, first }) => setParams({ group: name, job: first?.id, state: 'waiting', after: undefined })}
+      />
+    </Section>
+  );
+}

@@ -1,0 +1,88 @@
+/** Says why the waiting jobs of a queue do not start. */
+import type { VNode } from 'preact';
+import { formatCount, formatSetting } from '../../common/format.js';
+import { setParams } from '../../common/route.js';
+import { Button, KeyText, Notice, Time } from '../../kit/index.js';
+import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
+import { isDeserted } from './queue-state.js';
+
+interface Facts {
+  readonly queue: QueueRow;
+  readonly workers: readonly Worker[];
+  readonly usedUp: Worker['rateLimit'];
+  readonly groups: readonly JobGroup[];
+}
+
+export function WhyJobsWait(facts: Facts): VNode | null {
+  const { queue } = facts;
+  if (queue.problem !== undefined)
+    return (
+      <Notice tone="bad" title="A stored record is bad.">
+        {queue.problem}
+      </Notice>
+    );
+  if (queue.paused)
+    return (
+      <Notice title="This queue is paused.">
+        Workers start no job. Running jobs go on, and jobs can still be added.
+      </Notice>
+    );
+  if (queue.waiting === 0) return null;
+  if (isDeserted(queue))
+    return (
+      <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
+        Start a process that calls <code>work()</code> on this queue.
+      </Notice>
+    );
+  return (
+    <>
+      <ReadyJobs {...facts} />
+      <JobsBehind {...facts} />
+    </>
+  );
+}
+
+function waitOf(count: number, noun: string): string {
+  return `${formatCount(count, noun)} ${count === 1 ? 'waits' : 'wait'}`;
+}
+
+function ReadyJobs({ queue, workers, usedUp }: Facts): VNode | null {
+  if (queue.ready === 0) return null;
+  if (usedUp !== undefined)
+    return (
+      <Notice title={`${waitOf(queue.ready, 'ready job')} for the rate limit.`}>
+        The workers start at most {formatCount(usedUp.count, 'job')} per {formatSetting(usedUp.perMs)}.
+      </Notice>
+    );
+  const slots = workers.reduce((sum, { parallel }) => sum + parallel, 0);
+  if (workers.length !== queue.workers || queue.running < slots) return null;
+  return (
+    <Notice title={`${waitOf(queue.ready, 'ready job')} for a free worker.`}>
+      All workers are busy. Start another, or raise <code>parallel</code>.
+    </Notice>
+  );
+}
+
+function JobsBehind({ queue, groups }: Facts): VNode | null {
+  const behind = queue.waiting - queue.ready;
+  const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
+  // A group that stands still explains more than a larger one that moves.
+  const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
+  if (behind <= 0 || group?.first === undefined) return null;
+  const { id, state, dueAt, error } = group.first;
+  return (
+    <Notice
+      title={`${waitOf(behind, 'job')} behind the first job of ${behind === 1 ? 'its' : 'their'} group.`}
+      actions={<Button onClick={() => setParams({ job: id })}>Open the first job</Button>}
+    >
+      The group <KeyText value={group.name} /> has {formatCount(group.jobs, 'job')}, and its first is {state}
+      {dueAt !== undefined && (
+        <>
+          {' '}
+          (due <Time at={dueAt} />)
+        </>
+      )}
+      {error === undefined ? '.' : `: ${error}`}
+    </Notice>
+  );
+}
