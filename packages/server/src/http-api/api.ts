@@ -31,7 +31,7 @@ export interface HttpApiOptions {
   /** Body of `/version`. */
   readonly version: Readonly<Record<string, string>>;
   /** Provides the body of `/metrics`. If omitted, that path is not served. */
-  readonly metrics?: { readonly contentType: string; render(): Promise<string> };
+  readonly metrics?: { readonly contentType: string; render(namesQueues: boolean): Promise<string> };
   /** Decides who may join the cluster. By default, anyone may join. */
   readonly admission?: Admission;
   /** Identifies callers. Without it, every request acts as the member's owner, who has all permissions. */
@@ -168,7 +168,8 @@ export class HttpApi implements RequestHandler {
   #handle(request: HttpRequest): Answer {
     const path = pathOf(request.path);
     const query = request.path.slice(path.length + 1);
-    return this.#gate.admit(request, path, (handlers) => this.#route(request, path, query, handlers));
+    const route = (handlers: Handlers | undefined): Answer => this.#route(request, path, query, handlers);
+    return path === '/metrics' ? this.#gate.admitScrape(request, route) : this.#gate.admit(request, path, route);
   }
 
   #route(request: HttpRequest, path: string, query: string, handlers: Handlers | undefined): Answer {
@@ -238,7 +239,10 @@ export class HttpApi implements RequestHandler {
         return orNotFound(this.health.readyz(life, segment, query));
       case 'GET /metrics':
         if (metrics === undefined) return answers.PAGE_NOT_FOUND;
-        return metrics.render().then((body) => ({ status: 200, contentType: metrics.contentType, body }));
+        // The gate gives handlers only to a caller who may monitor.
+        return metrics
+          .render(handlers !== undefined)
+          .then((body) => ({ status: 200, contentType: metrics.contentType, body }));
       case 'GET /version':
         return { ...answers.json(200, version), body: JSON.stringify(version) };
       default:

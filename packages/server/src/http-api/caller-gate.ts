@@ -1,4 +1,5 @@
 /** Presents the requests of the HTTP API to admit(). docs/operating/users.md lists the permissions. */
+import { setTimeout as delay } from 'node:timers/promises';
 import type { ServedDoor, UserDoor } from '@quorate/replica';
 import { PasswordsBusyError } from '@quorate/replica/machine';
 import type { AuthErrorCode } from '@quorate/store';
@@ -35,6 +36,8 @@ const LOGIN_REASONS: Readonly<Record<string, string>> = {
   'user-empty': 'user name is empty',
   'auth-old': 'revision of auth store is old: log in again',
 };
+/** Longest time in milliseconds that a scrape waits for the leader. */
+const CATCH_UP_MS_MAX = 500;
 const REGISTER = '/register-follower';
 const READ_BY_USERS: ReadonlySet<string> = new Set(['/cluster/status', '/cluster/members', '/cluster/revision']);
 
@@ -77,6 +80,40 @@ export class CallerGate {
     const byCaller = new ByCaller(door, (through) => ({ ...handlersOver(through), door: through }));
     this.#way = { callers, door, gate, handlersOf: (caller) => byCaller.of(caller) };
     this.#admission.demands = () => callers.isNeeded || gate.awaitsAuth;
+  }
+
+  /**
+   * Calls `route` for every scrape, with handlers only if the caller may monitor. A scraper with wrong credentials keeps its other metrics,
+   * but its password is throttled and audited like any other, because the response reveals whether it was right.
+   */
+  async admitScrape(request: HttpRequest, route: (handlers: Handlers | undefined) => Answer): Promise<HttpResponse> {
+    const way = this.#way;
+    if (way === undefined) return await route(this.#own);
+    // A member that has not caught up may have missed `auth enable`. If no client has called it yet, the scrape makes it catch up.
+    if (way.door.behind !== undefined && way.door.hasLeader()) {
+      const passed = new Promise((resolve) => way.gate.pass('data', resolve));
+      await Promise.race([passed, delay(CATCH_UP_MS_MAX, undefined, { ref: false })]);
+    }
+    if (!way.gate.isOpen) return await route(undefined);
+    const { method, headers, peer } = request;
+    const authorization = authorizationOf(headers);
+    const sender = { authorization, certificateName: peer?.certificateName, address: peer?.address };
+    let line: AuditedRequest | undefined;
+    const verdict = await admit<Handlers, Handlers | AdmissionRefusal>(this.#options, {
+      sender,
+      rule: { isLimited: false, refusalOf },
+      request: 'monitor',
+      way,
+      purpose: undefined,
+      audit: (log) => {
+        if (authorization) line = audited(log, this.#options.callers, sender, method, '/metrics');
+      },
+      serve: (handlers) => handlers,
+      refuse: (refusal) => refusal,
+    });
+    if (!('outcome' in verdict)) return await route(verdict);
+    await line?.finish(responseTo(verdict, request, 'monitor'));
+    return await route(undefined);
   }
 
   /** Refuses the request, or calls `route` with the caller's handlers. */

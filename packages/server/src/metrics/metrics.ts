@@ -19,6 +19,8 @@ import { DIAGNOSIS_ROWS, type Diagnosis } from './diagnosis.js';
 import { FILE_ROWS } from './files.js';
 import { LIMIT_ROWS } from './limits.js';
 import { HEALTH_ROWS, MEMBER_ROWS, type MemberReading } from './member.js';
+import type { QueueSampler } from './queue-sampler.js';
+import { QUEUE_ROWS, queueMetricsOf } from './queues.js';
 import { REQUEST_ROWS, RequestMetrics } from './requests.js';
 import { ProcessReader, RUNTIME_ROWS } from './runtime.js';
 import { type Metric, type MetricRow, metricsOf } from './scraped.js';
@@ -80,6 +82,7 @@ export const METRIC_TABLES: Readonly<Record<string, readonly MetricRow<never>[]>
   Peers: PEER_ROWS,
   'Comparison of members': CHECK_ROWS,
   'Continuous backup': BACKUP_ROWS,
+  Queues: QUEUE_ROWS,
   "Requests to etcd's API": CALL_ROWS,
   'HTTP requests': REQUEST_ROWS,
   'The budget': BUDGET_ROWS,
@@ -106,6 +109,8 @@ export class Metrics {
   /** The member's metrics and status, read once per scrape. Undefined while the server is starting. */
   #reading: MemberReading | undefined;
   readonly #scrapes: Scrapes = { underWay: 0, successes: 0, failures: 0 };
+
+  #queues: QueueSampler | undefined;
 
   readonly #hasProcess: boolean;
   /** Resolves once the process metrics have their first values. Undefined before the first scrape. */
@@ -167,6 +172,11 @@ export class Metrics {
     this.#metrics.push(...metricsOf(BUDGET_ROWS, () => budget));
   }
 
+  /** @internal */
+  addQueues(sampler: QueueSampler): void {
+    this.#queues = sampler;
+  }
+
   addCalls(source: CallStats): void {
     this.#metrics.push(...metricsOf(CALL_ROWS, () => source));
   }
@@ -178,16 +188,18 @@ export class Metrics {
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
   }
 
-  async render(): Promise<string> {
+  /** Without `namesQueues`, the metrics of queues cover all queues together. */
+  async render(namesQueues: boolean = false): Promise<string> {
     this.#scrapes.underWay += 1;
     try {
       if (this.#hasProcess) await (this.#begun ??= this.#collectOfProcess());
+      const queues = await this.#queues?.sample();
       const member = this.#member();
       this.#reading = member && { metrics: member.metrics(), status: member.cluster.status() };
       const ofProcess = await this.#registry.metrics();
       const texts = [];
       let sinceMs = performance.now();
-      for (const metric of this.#metrics) {
+      for (const metric of [...this.#metrics, ...queueMetricsOf(queues, namesQueues)]) {
         texts.push(metric());
         if (performance.now() - sinceMs < SLICE_MS) continue;
         await new Promise(setImmediate);

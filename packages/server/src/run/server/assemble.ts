@@ -13,6 +13,7 @@ import { httpTraffic } from '../../http-api/http-traffic.js';
 import { HttpServer, type HttpServerOptions } from '../../listen/server.js';
 import { limitsOf, ServerSettings } from '../../live/server-settings.js';
 import { Metrics } from '../../metrics/metrics.js';
+import { QueueSampler } from '../../metrics/queue-sampler.js';
 import { Traffic } from '../../traffic/traffic.js';
 import { PageRoute } from '../../ui/server-route.js';
 import type { EtcdOptions } from '../etcd-options.js';
@@ -49,6 +50,7 @@ export function assemble(
 ): Assembled {
   const metrics = new Metrics(() => opened.member);
   const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
+  metrics.addQueues(new QueueSampler(() => opened.member?.door, onFault));
   metrics.addCertificates(tls);
   const admission = new Admission({
     token: config.joinToken,

@@ -1,0 +1,115 @@
+/** Calls counts() of each listed queue for the scrapes. The reads use this member's own state, so they need no worker and no quorum. */
+import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
+import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
+import type { MessageInit, TxnRequest } from '@quorate/proto';
+import type { Member, ServedDoor } from '@quorate/replica';
+import { MemberBackend, ownerDoor } from '@quorate/replica/serving';
+import { rangeOf } from '@quorate/store';
+import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
+import { readLimitOf } from '../common/read-limits.js';
+
+export const QUEUES_MAX = 1_000;
+const NAME_BYTES_MAX = 256;
+/** Most bytes of one read. The largest job fits. */
+const READ_BYTES_MAX = 4 * 1024 * 1024;
+/** Longest time in milliseconds that a scrape waits for a round. The scrape then gets the previous round's figures. */
+const WAIT_MS_MAX = 1_000;
+/** The pause after a round, as a multiple of the round's duration, and at most. Anybody may scrape, so the pause bounds the load. */
+const PAUSE_FACTOR = 10;
+const PAUSE_MS_MAX = 60_000;
+
+export interface QueueSample {
+  readonly counts: ReadonlyMap<string, QueueCounts>;
+  /** Number of listed queues that are not in `counts`. */
+  readonly omitted: number;
+}
+
+/** Reads without asking the leader, and lets other requests run before each read. */
+class LocalBackend extends MemberBackend {
+  override async txn({ success = [] }: MessageInit<TxnRequest>, call: CallOptions): Promise<TxnResult> {
+    await nextTurn();
+    const local = success.map(({ requestRange }) => ({ requestRange: { ...requestRange, serializable: true } }));
+    return await super.txn({ success: local }, call);
+  }
+}
+
+class LocalStore extends Store {
+  override async close(): Promise<void> {}
+}
+
+export class QueueSampler {
+  readonly #door: () => Member['door'] | undefined;
+  readonly #onFault: (error: unknown) => void;
+  #latest: QueueSample | undefined;
+  #round: Promise<void> | undefined;
+  #nextRoundMs = 0;
+
+  constructor(door: () => Member['door'] | undefined, onFault: (error: unknown) => void) {
+    this.#door = door;
+    this.#onFault = onFault;
+  }
+
+  /** Returns undefined for a store without queues, and at a member without a leader, whose queues may look stuck although they are not. */
+  async sample(): Promise<QueueSample | undefined> {
+    const door = this.#door();
+    if (door?.hasLeader() !== true) return undefined;
+    if (performance.now() >= this.#nextRoundMs) {
+      this.#round ??= this.#runRound(ownerDoor(door)).finally(() => (this.#round = undefined));
+      const waiting = new AbortController();
+      await Promise.race([this.#round, delay(WAIT_MS_MAX, undefined, waiting)]);
+      waiting.abort();
+    }
+    return this.#latest;
+  }
+
+  async #runRound(door: ServedDoor): Promise<void> {
+    const begunMs = performance.now();
+    try {
+      const { names, count } = listedIn(door);
+      const counts = count === 0 ? undefined : await countAll(door, names);
+      this.#latest = counts && { counts, omitted: count - counts.size };
+    } catch (error) {
+      this.#latest = undefined;
+      // A StoreError means that the member has stopped, or has replaced its store.
+      if (!(error instanceof StoreError)) this.#onFault(error);
+    }
+    const endMs = performance.now();
+    this.#nextRoundMs = endMs + Math.min(PAUSE_FACTOR * (endMs - begunMs), PAUSE_MS_MAX);
+  }
+}
+
+/** Returns the first names in the list of queues, and the list's length. A key can have a megabyte, so a long one is not even copied. */
+function listedIn(door: ServedDoor): { readonly names: readonly string[]; readonly count: number } {
+  const { key, rangeEnd } = keyRangeOf(prefixInterval(PREFIX));
+  const walk = door.store().walkRange(rangeOf(key, rangeEnd, { keysOnly: true, limit: QUEUES_MAX }));
+  const names: string[] = [];
+  if ('kind' in walk) return { names, count: 0 };
+  while (!walk.isDone) {
+    if (!walk.step() || walk.keyBytes > PREFIX.length + NAME_BYTES_MAX + 1) continue;
+    const name = queueIn(Buffer.from(walk.key, 'latin1'));
+    if (name !== undefined) names.push(name);
+  }
+  return { names, count: walk.count };
+}
+
+async function countAll(door: ServedDoor, names: readonly string[]): Promise<ReadonlyMap<string, QueueCounts>> {
+  const checkRead = readLimitOf(door, READ_BYTES_MAX);
+  const backend = new LocalBackend(door, { clock: systemClock, name: 'metrics', checkRead });
+  const store = new LocalStore(backend);
+  const counts = new Map<string, QueueCounts>();
+  try {
+    for (const name of names) {
+      try {
+        counts.set(name, await store.queue(name).counts());
+      } catch (error) {
+        // One queue's bad name or records must not hide the other queues.
+        if (!(error instanceof StoreError) || (error.kind !== 'invalid' && error.code !== 'answer-too-large'))
+          throw error;
+      }
+    }
+    return counts;
+  } finally {
+    backend.end();
+  }
+}

@@ -1,0 +1,76 @@
+/** Metrics of queues. A caller who may not see their names gets the same metrics for all queues together, so that the same alerts work. */
+import type { QueueCounts } from '@quorate/api';
+import type { QueueSample } from './queue-sampler.js';
+import { type Labels, type Metric, type MetricRow, metricsOf, type Sample } from './scraped.js';
+
+const STATES = ['waiting', 'running', 'delayed', 'failed', 'done'] as const;
+
+interface QueueReading extends QueueSample {
+  readonly hasNames: boolean;
+}
+
+function samplesOf(
+  { counts, hasNames }: QueueReading,
+  read: (queue: QueueCounts) => number,
+  labels: Labels = {},
+  join: (one: number, other: number) => number = (one, other) => one + other,
+): readonly Sample[] {
+  if (hasNames) return Array.from(counts, ([queue, one]) => ({ value: read(one), labels: { queue, ...labels } }));
+  return [{ value: Array.from(counts.values(), read).reduce((all, one) => join(all, one), 0), labels }];
+}
+
+export const QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
+  [
+    'quorate_queue_jobs',
+    'gauge',
+    'Jobs by state. Only finished jobs that are kept count as done.',
+    (reading) => STATES.flatMap((state) => samplesOf(reading, (queue) => queue[state] ?? 0, { state })),
+    ['queue', 'state'],
+  ],
+  [
+    'quorate_queue_ready_jobs',
+    'gauge',
+    'Waiting jobs that could start now; 0 in a paused queue.',
+    (reading) => samplesOf(reading, ({ ready }) => ready),
+    ['queue'],
+  ],
+  [
+    'quorate_queue_oldest_ready_seconds',
+    'gauge',
+    'Time since the oldest ready job became ready; 0 without one.',
+    (reading) => samplesOf(reading, ({ oldestReadyMs = 0 }) => oldestReadyMs / 1000, {}, Math.max),
+    ['queue'],
+  ],
+  [
+    'quorate_queue_unattended_jobs',
+    'gauge',
+    'Ready jobs in a queue without a worker.',
+    // Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker.
+    (reading) => samplesOf(reading, ({ ready, workers, running }) => (workers + running === 0 ? ready : 0)),
+    ['queue'],
+  ],
+  [
+    'quorate_queue_workers',
+    'gauge',
+    'Running calls of work().',
+    (reading) => samplesOf(reading, ({ workers }) => workers),
+    ['queue'],
+  ],
+  [
+    'quorate_queue_paused',
+    'gauge',
+    'Whether the queue is paused.',
+    (reading) => samplesOf(reading, ({ paused }) => Number(paused)),
+    ['queue'],
+  ],
+  [
+    'quorate_queues_omitted',
+    'gauge',
+    'Listed queues that these metrics leave out, because of their number, their names or their records.',
+    ({ omitted }) => omitted,
+  ],
+];
+
+export function queueMetricsOf(sample: QueueSample | undefined, hasNames: boolean): readonly Metric[] {
+  return metricsOf(QUEUE_ROWS, () => sample && { ...sample, hasNames });
+}

@@ -1,0 +1,99 @@
+/** Tests the metrics of queues: their values, who sees the names, and their limits. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { directDoor } from '@quorate/replica';
+import { httpCall, waitUntil } from '@quorate/testkit';
+import { PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { runPage } from '@quorate/testkit/servers/page-calls';
+
+/** Returns the samples of queues. */
+async function scrape(address: string, authorization?: string): Promise<readonly string[]> {
+  const result = await httpCall({
+    address,
+    method: 'GET',
+    path: '/metrics',
+    headers: authorization ? { authorization } : {},
+  });
+  assert.ok(result.kind === 'answer' && result.status === 200 && result.body.includes('\netcd_server_has_leader 1\n'));
+  return result.body.split('\n').filter((line) => line.startsWith('quorate_queue'));
+}
+
+/** A member repeats its figures for a while after it has read them. */
+async function awaitLines(address: string, ...lines: readonly string[]): Promise<void> {
+  const hasAll = (found: readonly string[]): boolean => lines.every((line) => found.includes(line));
+  await waitUntil(async () => hasAll(await scrape(address)), lines.join(', '));
+}
+
+function basic(user: string, password: string = PASSWORD): string {
+  return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
+}
+
+test('a queue without workers has its jobs by state, and its name stays text', async (t) => {
+  const { store, address } = await runPage(t);
+  const queue = store.queue('a"} 1\nb\\é');
+  await queue.addMany([
+    { value: 0 },
+    { value: 0, delayMs: 3_600_000 },
+    ...[1, 2].map((value) => ({ value, group: 'g' })),
+  ]);
+  const label = 'queue="a\\"} 1\\nb\\\\é"';
+  await awaitLines(
+    address,
+    `quorate_queue_jobs{${label},state="waiting"} 3`,
+    `quorate_queue_jobs{${label},state="delayed"} 1`,
+    `quorate_queue_ready_jobs{${label}} 2`,
+    `quorate_queue_unattended_jobs{${label}} 2`,
+    'quorate_queues_omitted 0',
+  );
+  await queue.pause();
+  await awaitLines(
+    address,
+    `quorate_queue_paused{${label}} 1`,
+    `quorate_queue_unattended_jobs{${label}} 0`,
+    `quorate_queue_oldest_ready_seconds{${label}} 0`,
+  );
+});
+
+test('with users, only a caller who may monitor sees names, and every other gets the totals', async (t) => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-audit-'));
+  const log = path.join(folder, 'audit.log');
+  const users = { prometheus: {}, anna: { secret: 'readwrite' } } as const;
+  const { store, address } = await runPage(t, { users, env: { QUORATE_AUDIT_LOG: log } });
+  t.after(() => rmSync(folder, { recursive: true, force: true }));
+  await store.auth.grantPermission('prometheus', 'read', { from: 'quorate:monitor', to: 'quorate:monitor' });
+  for (const name of ['secret-1', 'secret-2']) await store.queue(name).add(0);
+  await awaitLines(address, 'quorate_queue_jobs{state="waiting"} 2', 'quorate_queue_unattended_jobs 2');
+  const seesNames = async (authorization?: string): Promise<boolean> =>
+    (await scrape(address, authorization)).join().includes('secret');
+  const stale = Array.from({ length: 10 }, () => basic('prometheus', 'an old password'));
+  for (const other of [undefined, basic('anna'), 'Bearer of-another-service', 'Basic ???', ...stale])
+    assert.equal(await seesNames(other), false, other);
+  assert.deepEqual([await seesNames(basic('prometheus')), await seesNames(basic('root'))], [true, true]);
+  await waitUntil(() => /GET \/metrics.*HTTP 401/.test(readFileSync(log, 'utf8')), 'the wrong password is audited');
+});
+
+test('queues beyond the limits are counted as omitted, and hide no other', async (t) => {
+  const { store, address } = await runPage(t);
+  await store.queue('a'.repeat(257)).add(0);
+  await store.kv.put(Buffer.from('quorate/queues/b\xff/', 'latin1'), '');
+  await store.queue('c').add(0);
+  await store.kv.put(`c/jobs/${'x'.repeat(1_000_000)}`, '');
+  for (let at = 0; at < 1_002; at++) await store.kv.put(`quorate/queues/d${at}/`, '');
+  await awaitLines(address, 'quorate_queues_omitted 8', 'quorate_queue_workers{queue="d0"} 0');
+  assert.equal((await scrape(address)).length, 10 * 997 + 1);
+});
+
+test('a store without queues has no samples, and a scrape starts no read', async (t) => {
+  const { store, address } = await runPage(t);
+  await scrape(address);
+  const read = t.mock.method(directDoor(store.door), 'read');
+  for (let time = 0; time < 10; time++) assert.deepEqual(await scrape(address), []);
+  assert.equal(read.mock.callCount(), 0);
+  await store.kv.put('quorate/queues/q/', '');
+  read.mock.resetCalls();
+  await awaitLines(address, 'quorate_queues_omitted 0');
+  assert.ok(read.mock.callCount() > 0);
+});
