@@ -187,6 +187,8 @@ metrics:
   serviceMonitor:
     enabled: false
     interval: 30s
+    # Further fields of the endpoint, such as scheme, tlsConfig and basicAuth. With users, the names of queues need a login.
+    endpoint: {}
     labels: {}
   prometheusRule:
     enabled: false

@@ -185,3 +185,28 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} keeps turning callers away for lack of {{ $labels.resource }}"
           description: The member's log names the limit, and `quorate top` the busiest callers. See "The budget" in docs/reference/limits.md.
+      # Every member reports every queue. The label `queue` is missing if the scraper may not monitor. A paused queue has no ready jobs.
+      - alert: QuorateQueueHasNoWorker
+        expr: max by (queue) (quorate_queue_unattended_jobs{job="quorate"}) > 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: '{{ $value }} ready jobs of {{ or $labels.queue "some queue" }} have no worker'
+          description: Start the queue's workers, or pause the queue. `quorate queue list` shows the queues without workers.
+      - alert: QuorateQueueBehind
+        expr: max by (queue) (quorate_queue_oldest_ready_seconds{job="quorate"}) > 15 * 60
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: 'A ready job of {{ or $labels.queue "some queue" }} has waited {{ $value | humanizeDuration }}'
+          description: The workers are too few, hang, or are at their rate limit. The queue's web page says which.
+      - alert: QuorateQueuesOmitted
+        expr: max(quorate_queues_omitted{job="quorate"}) > 0
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $value }} queues have no metrics, and so no alerts"
+          description: Destroy the queues that are no longer used. See "Records of queues and schedules" in docs/reference/limits.md.

@@ -15,6 +15,9 @@ spec:
     - port: client
       path: /metrics
       interval: {{ .interval }}
+      {{- with .endpoint }}
+      {{- toYaml . | nindent 6 }}
+      {{- end }}
 {{- end }}
 {{- end }}
 {{- with .Values.metrics.prometheusRule }}

@@ -1,0 +1,108 @@
+/**
+ * Runs the alerts of queues in a real Prometheus, which must be on the PATH. It scrapes three members with a login, and one without. The
+ * rules' minutes become seconds, unless REAL_MINUTES=true.
+ */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { JobError } from '@quorate/api';
+import { connect } from '@quorate/client';
+import { EtcdServers, freePorts, httpCall, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { skipWithout } from '@quorate/testkit/common/tools';
+
+const RULES = new URL('../../../../../deploy/helm/quorate/files/alerts.yaml', import.meta.url);
+const IS_REAL = process.env['REAL_MINUTES'] === 'true';
+const WAIT = { timeoutMs: 600_000 };
+const password = 'a good password';
+
+/** Returns the labels of a query's results. */
+type Query = (expression: string) => Promise<readonly Readonly<Record<string, string>>[]>;
+
+async function startPrometheus(t: TestContext, targets: readonly string[]): Promise<Query> {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-prometheus-'));
+  const rules = readFileSync(RULES, 'utf8');
+  writeFileSync(
+    path.join(folder, 'alerts.yaml'),
+    IS_REAL ? rules : rules.replaceAll('for: 5m', 'for: 2s').replace('> 15 * 60', '> 3'),
+  );
+  const login = { username: 'prometheus', password };
+  const anonymous = { targets: targets.slice(0, 1), labels: { job: 'quorate', instance: 'anonymous' } };
+  const config = {
+    global: { scrape_interval: '2s', evaluation_interval: '1s' },
+    rule_files: ['alerts.yaml'],
+    scrape_configs: [
+      { job_name: 'quorate', basic_auth: login, static_configs: [{ targets }] },
+      { job_name: 'anonymous', static_configs: [anonymous] },
+    ],
+  };
+  writeFileSync(path.join(folder, 'prometheus.yml'), JSON.stringify(config));
+  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
+  const child = spawn('prometheus', [`--web.listen-address=${address}`], { cwd: folder, stdio: 'ignore' });
+  const ended = once(child, 'exit');
+  t.after(async () => {
+    child.kill();
+    await ended;
+    rmSync(folder, { recursive: true, force: true });
+  });
+  return async (expression) => {
+    assert.equal(child.exitCode, null, 'Prometheus has refused the rules');
+    const result = await httpCall({
+      address,
+      method: 'GET',
+      path: `/api/v1/query?query=${encodeURIComponent(expression)}`,
+    });
+    if (result.kind !== 'answer' || result.status !== 200) return [];
+    return JSON.parse(result.body).data.result.map(({ metric }: { readonly metric: object }) => metric);
+  };
+}
+
+test('no alert fires for a postponed group or a pause, but one does without workers', {
+  skip: skipWithout('prometheus'),
+}, async (t) => {
+  const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });
+  const { endpoints } = servers;
+  const store = await connect({ endpoints, auth: { user: 'root', password } });
+  t.after(() => store.close().finally(() => servers.stop()));
+  const { auth } = store.client;
+  for (const user of ['root', 'prometheus']) {
+    await auth.addUser(user, password);
+    await auth.addRole(user);
+    await auth.grantRole(user, user);
+  }
+  await auth.grantPermission('prometheus', 'read', { from: 'quorate:monitor', to: 'quorate:monitor' });
+  await auth.enable();
+
+  await store.queue('paused').pause();
+  await store.queue('paused').add(0);
+  const queue = store.queue('webhooks');
+  await queue.addMany(Array.from({ length: 600 }, (_, value) => ({ value, group: 'postponed' })));
+  const stopping = new AbortController();
+  const postpone = (): Promise<never> => Promise.reject(new JobError('HTTP 429', { postponeMs: 3_600_000 }));
+  const working = queue.work(postpone, { signal: stopping.signal, onFailure: () => {} });
+  await waitUntil(async () => (await queue.counts()).delayed === 1, 'the first job is postponed');
+
+  const query = await startPrometheus(
+    t,
+    endpoints.map((endpoint) => endpoint.replace('http://', '')),
+  );
+  const scraped = 'count_over_time((quorate_queue_jobs{state="waiting"} >= 599)[1h:1s]) > 8';
+  await waitUntil(
+    async () => (await query(scraped)).length === 4,
+    'each target has reported the group for a while',
+    WAIT,
+  );
+  assert.deepEqual(await query('count_over_time(ALERTS{alertname=~"QuorateQueue.*"}[1h])'), []);
+
+  stopping.abort();
+  await working;
+  await queue.add(0, { group: 'another' });
+  for (const name of IS_REAL ? ['HasNoWorker'] : ['HasNoWorker', 'Behind']) {
+    const firing = (): ReturnType<Query> => query(`ALERTS{alertname="QuorateQueue${name}",alertstate="firing"}`);
+    await waitUntil(async () => (await firing()).length >= 2, `QuorateQueue${name} fires`, WAIT);
+    assert.deepEqual((await firing()).map(({ queue: label }) => label).toSorted(), ['webhooks', undefined]);
+  }
+});
