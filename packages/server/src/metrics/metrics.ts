@@ -199,13 +199,14 @@ export class Metrics {
       const ofProcess = await this.#registry.metrics();
       const texts = [];
       let sinceMs = performance.now();
-      for (const metric of [...this.#metrics, ...queueMetricsOf(queues, namesQueues)]) {
+      const separated = this.#metrics.map((metric) => () => `${metric()}\n`);
+      for (const metric of [...separated, ...queueMetricsOf(queues, namesQueues)]) {
         texts.push(metric());
         if (performance.now() - sinceMs < SLICE_MS) continue;
         await new Promise(setImmediate);
         sinceMs = performance.now();
       }
-      const text = [...texts, ofProcess].join('\n');
+      const text = [...texts, ofProcess].join('');
       this.#scrapes.successes += 1;
       return text;
     } catch (error) {

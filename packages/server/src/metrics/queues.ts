@@ -1,11 +1,14 @@
 /** Metrics of queues. A caller who may not see their names gets the same metrics for all queues together, so that the same alerts work. */
 import type { QueueCounts } from '@quorate/api';
 import type { QueueSample } from './queue-sampler.js';
-import { type Labels, type Metric, type MetricRow, metricsOf, type Sample } from './scraped.js';
+import { headOf, type Labels, linesOf, type Metric, type MetricRow, metricsOf, type Sample } from './scraped.js';
 
 const STATES = ['waiting', 'running', 'delayed', 'failed', 'done'] as const;
+/** Most queues whose lines of one metric are written without a pause. */
+const PIECE_QUEUES = 100;
 
-interface QueueReading extends QueueSample {
+interface QueueReading {
+  readonly counts: readonly (readonly [name: string, counts: QueueCounts])[];
   readonly hasNames: boolean;
 }
 
@@ -15,11 +18,11 @@ function samplesOf(
   labels: Labels = {},
   join: (one: number, other: number) => number = (one, other) => one + other,
 ): readonly Sample[] {
-  if (hasNames) return Array.from(counts, ([queue, one]) => ({ value: read(one), labels: { queue, ...labels } }));
-  return [{ value: Array.from(counts.values(), read).reduce((all, one) => join(all, one), 0), labels }];
+  if (hasNames) return counts.map(([queue, one]) => ({ value: read(one), labels: { queue, ...labels } }));
+  return [{ value: counts.reduce((all, [, one]) => join(all, read(one)), 0), labels }];
 }
 
-export const QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
+const EACH_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_jobs',
     'gauge',
@@ -63,6 +66,9 @@ export const QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
     (reading) => samplesOf(reading, ({ paused }) => Number(paused)),
     ['queue'],
   ],
+];
+
+const LIST_ROWS: readonly MetricRow<Pick<QueueSample, 'omitted'>>[] = [
   [
     'quorate_queues_omitted',
     'gauge',
@@ -71,6 +77,14 @@ export const QUEUE_ROWS: readonly MetricRow<QueueReading>[] = [
   ],
 ];
 
+export const QUEUE_ROWS: readonly MetricRow<never>[] = [...EACH_ROWS, ...LIST_ROWS];
+
+/** Returns the text in pieces, between which a scrape can let other requests run. */
 export function queueMetricsOf(sample: QueueSample | undefined, hasNames: boolean): readonly Metric[] {
-  return metricsOf(QUEUE_ROWS, () => sample && { ...sample, hasNames });
+  const all = [...(sample?.counts ?? [])];
+  const size = hasNames ? PIECE_QUEUES : Math.max(1, all.length);
+  const readings: QueueReading[] = [];
+  for (let from = 0; from < all.length; from += size) readings.push({ counts: all.slice(from, from + size), hasNames });
+  const pieces = EACH_ROWS.flatMap((row) => [() => headOf(row), ...readings.map((one) => () => linesOf(row, one))]);
+  return [...pieces, ...metricsOf(LIST_ROWS, () => sample)];
 }

@@ -34,13 +34,21 @@ export function metricsOf<Source>(
   rows: readonly MetricRow<Source>[],
   source: () => Source | undefined,
 ): readonly Metric[] {
-  return rows.map(([name, type, help, read]) => () => {
+  return rows.map((row) => () => {
     const from = source();
-    const found = from === undefined ? [] : read(from);
-    let text = `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
-    for (const sample of isSamples(found) ? found : [{ value: found }]) text += sampleText(name, sample);
-    return text;
+    return headOf(row) + (from === undefined ? '' : linesOf(row, from));
   });
+}
+
+export function headOf([name, type, help]: MetricRow<never>): string {
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n`;
+}
+
+export function linesOf<Source>([name, , , read]: MetricRow<Source>, source: Source): string {
+  const found = read(source);
+  let text = '';
+  for (const sample of isSamples(found) ? found : [{ value: found }]) text += sampleText(name, sample);
+  return text;
 }
 
 function isSamples(found: Sample['value'] | readonly Sample[]): found is readonly Sample[] {
