@@ -1,18 +1,20 @@
 /** Reads many ranges of one queue in few requests, all within one deadline. */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { Bounds } from '../../common/bounds.js';
+import { isTooLarge } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import type { Backend, KeyValue, RangeResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { QueueKeys } from './keys.js';
 
-/** Most ranges in one transaction. A server may allow fewer operations than etcd's 128. */
-const RANGES_MAX = 32;
+/** Most ranges in one transaction. etcd allows 128 operations. */
+const RANGES_MAX = 100;
 
 export class Reader {
   readonly keys: QueueKeys;
   readonly #backend: Backend;
   readonly #left: () => Bounds;
+  #rangesMax = RANGES_MAX;
 
   constructor(store: BasicStore, keys: QueueKeys, left: () => Bounds) {
     this.keys = keys;
@@ -27,12 +29,17 @@ export class Reader {
   /** Leaves out the values, unless a range asks for them. */
   async read(ranges: readonly MessageInit<RangeRequest>[]): Promise<readonly RangeResult[]> {
     const found: RangeResult[] = [];
-    for (let from = 0; from < ranges.length; from += RANGES_MAX) {
-      const success = ranges
-        .slice(from, from + RANGES_MAX)
-        .map((one) => ({ requestRange: { keysOnly: true, ...one } }));
-      const { revision, results } = await this.#backend.txn({ success }, this.#left());
-      for (const result of results) if (result.kind === 'range') found.push({ ...result, revision });
+    while (found.length < ranges.length) {
+      const some = ranges.slice(found.length, found.length + this.#rangesMax);
+      const success = some.map((one) => ({ requestRange: { keysOnly: true, ...one } }));
+      try {
+        const { revision, results } = await this.#backend.txn({ success }, this.#left());
+        found.push(...results.map((result) => ({ ...(result as Omit<RangeResult, 'revision'>), revision })));
+      } catch (error) {
+        // The server may have lower limits than etcd's defaults.
+        if (!isTooLarge(error) || some.length === 1) throw error;
+        this.#rangesMax = some.length >> 1;
+      }
     }
     return found;
   }

@@ -33,15 +33,22 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
 }
 
 test('a user who may read only the counted prefixes gets the waiting jobs as ready', async (t) => {
-  const { root, reach, close } = await openClients(QUORATE_ETCD, 'with users');
-  t.after(close);
+  const opened = await openClients(QUORATE_ETCD, 'with users');
+  t.after(() => opened.close());
+  const { root, reach } = opened;
   const kinds = ['jobs/', 'claims/', 'delays/', 'failed/', '.queue/results/', '.queue/workers/', '.queue/paused'];
   const prefixes = kinds.map((kind) => `q/${kind}`);
   const store = await connect({ ...reach, ...(await addUser(root, 'counter', prefixes)) });
   await root.queue('q').add(1);
-  const counts = await store
-    .queue('q')
-    .counts()
-    .finally(() => store.close());
+  t.after(() => store.close());
+  const counts = await store.queue('q').counts();
   assert.deepEqual(counts, { running: 0, waiting: 1, delayed: 0, failed: 0, workers: 0, paused: false, ready: 1 });
+});
+
+test('counts() needs no larger transaction than that of its counts', async (t) => {
+  const opened = await openClients(QUORATE_ETCD, 'plain', { 'max-txn-ops': '7' });
+  t.after(() => opened.close());
+  const queue = opened.store.queue('q');
+  for (let value = 0; value < 10; value++) await queue.add(value, { id: String(value) });
+  assert.equal((await queue.counts()).ready, 10);
 });
