@@ -33,7 +33,7 @@ async function putAll(store: Store, prefix: string, ids: readonly string[], valu
   }
 }
 
-test('a queue has its counts, its oldest waiting job, and its jobs in the order of their turn', async (t) => {
+test('a queue has its counts, its oldest ready job, and its jobs in the order of their turn', async (t) => {
   const { store, page } = await runPage(t);
   const queue = store.queue('q');
   await queue.add(0, { id: 'a delayed', delayMs: 3_600_000 });
@@ -143,13 +143,12 @@ test('a long queue is listed by id, also where few of its jobs wait', async (t) 
 
 test('the largest groups come first, each with its first job, for a visitor who may read the queue', async (t) => {
   const { store, page } = await runPage(t, { users: { anna: { 'q/': 'read' }, bob: { 'r/': 'read' } } });
-  const nameOf = (size: number): string => `é/%2F${size}`;
   for (let size = 1; size <= 12; size++)
-    await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: nameOf(size) })));
+    await store.queue('q').addMany(idsTo(size).map((id) => ({ value: 0, id: `${size}-${id}`, group: `é/%2F${size}` })));
   await store.kv.put('q/.queue/groups/no line', '');
   const { rows, total } = await (await page.logIn('anna')).call('queue/groups', { name: 'q' });
   assert.deepEqual([total, rows.map(({ jobs }: Row) => jobs)], [12, [12, 11, 10, 9, 8, 7, 6, 5, 4, 3]]);
-  assert.deepEqual(rows[0], { name: nameOf(12), jobs: 12, first: { id: '12-00000', state: 'waiting' } });
+  assert.deepEqual(rows[0], { name: 'é/%2F12', jobs: 12, first: { id: '12-00000', state: 'waiting' } });
   assert.equal(await (await page.logIn('bob')).outcome('queue/groups', { name: 'q' }), '403 permission-denied');
 });
 

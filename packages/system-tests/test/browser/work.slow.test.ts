@@ -1,5 +1,6 @@
 /** Tests the pages of queues, schedules, locks and leases in a browser. */
 import assert from 'node:assert/strict';
+import { once } from 'node:events';
 import type { TestContext } from 'node:test';
 import { JobError } from '@quorate/api';
 import { waitUntil } from '@quorate/testkit';
@@ -121,12 +122,12 @@ browserTest(
       await screenshot(page, picture);
     };
     await shows('queue-no-worker', 'No worker takes the 5 waiting jobs.');
-    let finish = (): void => {};
-    const finished = new Promise<void>((resolve) => (finish = resolve));
-    t.after(finish);
+    const finishing = new AbortController();
+    const finished = once(finishing.signal, 'abort');
+    t.after(() => finishing.abort());
     void queue.work(() => finished, { ttlMs, signal: signalOf(t) });
     await shows('queue-busy', '4 ready jobs wait for a free worker.');
-    finish();
+    finishing.abort();
     await shows('queue-rate-limit', '3 ready jobs wait for the rate limit.');
     await queue.pause();
     await shows('queue-paused', 'This queue is paused.');

@@ -19,6 +19,10 @@ const IS_REAL = process.env['REAL_MINUTES'] === 'true';
 const WAIT = { timeoutMs: 600_000 };
 const password = 'a good password';
 
+function postpone(): never {
+  throw new JobError('HTTP 429', { postponeMs: 3_600_000 });
+}
+
 /** Returns the labels of a query's results. */
 type Query = (expression: string) => Promise<readonly Readonly<Record<string, string>>[]>;
 
@@ -66,7 +70,10 @@ test('no alert fires for a postponed group or a pause, but one does without work
   const servers = await EtcdServers.start({ command: QUORATE_ETCD, members: 3 });
   const { endpoints } = servers;
   const store = await connect({ endpoints, auth: { user: 'root', password } });
-  t.after(() => store.close().finally(() => servers.stop()));
+  t.after(async () => {
+    await store.close();
+    await servers.stop();
+  });
   const { auth } = store.client;
   for (const user of ['root', 'prometheus']) {
     await auth.addUser(user, password);
@@ -81,7 +88,6 @@ test('no alert fires for a postponed group or a pause, but one does without work
   const queue = store.queue('webhooks');
   await queue.addMany(Array.from({ length: 600 }, (_, value) => ({ value, group: 'postponed' })));
   const stopping = new AbortController();
-  const postpone = (): Promise<never> => Promise.reject(new JobError('HTTP 429', { postponeMs: 3_600_000 }));
   const working = queue.work(postpone, { signal: stopping.signal, onFailure: () => {} });
   await waitUntil(async () => (await queue.counts()).delayed === 1, 'the first job is postponed');
 
@@ -103,6 +109,7 @@ test('no alert fires for a postponed group or a pause, but one does without work
   for (const name of IS_REAL ? ['HasNoWorker'] : ['HasNoWorker', 'Behind']) {
     const firing = (): ReturnType<Query> => query(`ALERTS{alertname="QuorateQueue${name}",alertstate="firing"}`);
     await waitUntil(async () => (await firing()).length >= 2, `QuorateQueue${name} fires`, WAIT);
-    assert.deepEqual((await firing()).map(({ queue: label }) => label).toSorted(), ['webhooks', undefined]);
+    const labels = (await firing()).map(({ queue: label = '' }) => label);
+    assert.deepEqual(labels.toSorted(), ['', 'webhooks']);
   }
 });

@@ -11,9 +11,9 @@ interface Scene {
   readonly store: TestStore;
   readonly queue: Queue<number>;
   /** Returns the number of ready jobs and the age in whole minutes. */
-  figures(): Promise<readonly (number | undefined)[]>;
+  readonly figures: () => Promise<readonly (number | undefined)[]>;
   /** Runs a worker until it has started `count` jobs, and recorded their results. */
-  work(count: number, handler?: () => unknown): Promise<void>;
+  readonly work: (count: number, handler?: () => unknown) => Promise<void>;
 }
 
 function sceneOf(t: TestContext, hasDates = true): Scene {
