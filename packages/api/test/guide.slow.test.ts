@@ -87,6 +87,7 @@ function installed(program: string): string {
     'express-rate-limit',
     'express-session',
     'keyv',
+    'prom-client',
     'unstorage',
     'zod',
   ]);
