@@ -10,7 +10,7 @@ import type { QueueKeys } from './keys.js';
 /** Most ranges in one transaction. etcd allows 128 operations. */
 const RANGES_MAX = 100;
 
-export class Reader {
+export class QueueReader {
   readonly keys: QueueKeys;
   readonly #backend: Backend;
   readonly #left: () => Bounds;

@@ -12,7 +12,7 @@ import type { KeyValue, RangeResult } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 import { type QueueCounts, stateCountsOf } from './inspection.js';
 import type { QueueKeys } from './keys.js';
-import { Reader } from './reader.js';
+import { QueueReader } from './reader.js';
 import { type ReadyJob, readySince } from './ready-since.js';
 
 export const SAMPLE_JOBS = 250;
@@ -30,7 +30,7 @@ interface Sample {
 }
 
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
-  const reader = new Reader(store, keys, budget(store.clock, call));
+  const reader = new QueueReader(store, keys, budget(store.clock, call));
   const counts = await stateCountsOf(store, keys, call);
   if (counts.paused || counts.waiting === 0) return { ...counts, ready: 0 };
   try {
@@ -51,7 +51,7 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
 }
 
 /** Reads the first jobs of a range below `jobs/`. The other prefixes have no more keys than that one, so the same limit covers the same ids. */
-async function sampleOf(reader: Reader, range: KeyRange, limit: number): Promise<Sample> {
+async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Promise<Sample> {
   const { keys } = reader;
   const homes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
   // A bound is moved without the prefix's last byte, which is a slash, or the digit 0 for the end of the prefix.
@@ -72,7 +72,7 @@ async function sampleOf(reader: Reader, range: KeyRange, limit: number): Promise
 }
 
 /** Halves the range of ids until a sample has a ready job. Counting a range is cheap, so a few such jobs are found among a million others. */
-async function search(reader: Reader, all: KeyRange, whole: Sample): Promise<Sample> {
+async function search(reader: QueueReader, all: KeyRange, whole: Sample): Promise<Sample> {
   let [range, sample] = [all, whole];
   for (let reads = 0; reads < READS_MAX && sample.readyMin > 0 && sample.jobs.count > SAMPLE_JOBS; reads += 3) {
     const [last] = await reader.read([{ ...range, limit: 1, sortOrder: 'DESCEND' }]);
@@ -92,7 +92,7 @@ function between(first: Uint8Array, last: Uint8Array): Uint8Array {
 }
 
 /** Returns the first job of each line that has no `turn` key, unless that job is delayed. */
-async function firstsWithoutTurn(reader: Reader): Promise<readonly ReadyJob[]> {
+async function firstsWithoutTurn(reader: QueueReader): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const all = prefixRange(octets(keys.groups));
   const lines = new Map<string, KeyValue[]>();

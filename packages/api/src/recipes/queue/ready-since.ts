@@ -8,7 +8,7 @@ import { StoreError } from '../../common/errors.js';
 import { octets } from '../../common/octets.js';
 import type { KeyValue } from '../../store/backend.js';
 import { type StoredJob, unparsedJobIn } from './keys.js';
-import type { Reader } from './reader.js';
+import type { QueueReader } from './reader.js';
 
 /** Most jobs whose history is searched. */
 const SEARCHED_MAX = 10;
@@ -24,7 +24,7 @@ export interface ReadyJob {
 
 /** Returns the date at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are keys of any of the queue's jobs. */
 export async function readySince(
-  reader: Reader,
+  reader: QueueReader,
   ready: readonly ReadyJob[],
   sampled: readonly KeyValue[],
   latest: number,
@@ -62,7 +62,7 @@ export async function readySince(
 }
 
 /** Returns the jobs that were ready at an earlier revision. */
-async function readyAt(reader: Reader, jobs: readonly ReadyJob[], revision: number): Promise<readonly ReadyJob[]> {
+async function readyAt(reader: QueueReader, jobs: readonly ReadyJob[], revision: number): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const written = jobs.filter((job) => job.revision <= revision);
   const ranges = written.flatMap(({ id, line }): MessageInit<RangeRequest>[] => [
@@ -82,26 +82,26 @@ async function readyAt(reader: Reader, jobs: readonly ReadyJob[], revision: numb
 }
 
 /** Returns the revision at which a job got its group's turn, or 0. */
-async function turnOf(reader: Reader, id: string): Promise<number> {
+async function turnOf(reader: QueueReader, id: string): Promise<number> {
   const group = (await storedOf(reader, reader.keys.of('jobs', id)))?.group;
   return group === undefined ? 0 : ((await reader.get([reader.keys.line(group)]))[0]?.modRevision ?? 0);
 }
 
 /** Returns the date at which a job's key was created. That date is unknown after retry(), which keeps the first `addedAt`. */
-async function addedAtOf(reader: Reader, { key, createRevision }: KeyValue): Promise<number | undefined> {
+async function addedAtOf(reader: QueueReader, { key, createRevision }: KeyValue): Promise<number | undefined> {
   const { keys } = reader;
   const id = textOf(key).slice(keys.of('jobs', '').length);
   const [failed] = (await before(reader, keys.of('failed', id), createRevision)) ?? [];
   return failed === undefined ? (await storedOf(reader, keys.of('jobs', id)))?.addedAt : undefined;
 }
 
-async function storedOf(reader: Reader, name: string): Promise<StoredJob | undefined> {
+async function storedOf(reader: QueueReader, name: string): Promise<StoredJob | undefined> {
   const [found] = await reader.get([name], { keysOnly: false });
   return found && unparsedJobIn(found.value);
 }
 
 function before(
-  reader: Reader,
+  reader: QueueReader,
   name: string,
   revision: number,
 ): Promise<readonly (KeyValue | undefined)[] | undefined> {

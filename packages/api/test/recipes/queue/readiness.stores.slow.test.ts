@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { QueueKeys } from '@quorate/api/recipes/queue/keys';
-import { Reader } from '@quorate/api/recipes/queue/reader';
+import { QueueReader } from '@quorate/api/recipes/queue/reader';
 import { connect } from '@quorate/client';
 import { QUORATE_ETCD } from '@quorate/testkit';
 import { addUser, openClients, STORES } from '../../stores.js';
@@ -27,7 +27,7 @@ for (const kind of STORES.filter(({ mode }) => mode === 'with users')) {
     assert.deepEqual([ready, oldestReadyMs < delayMs], [1, true]);
 
     const { revision } = await store.kv.put('app/other', '');
-    const dateMs = await new Reader(store, new QueueKeys('app/q'), () => ({})).dateOf(revision);
+    const dateMs = await new QueueReader(store, new QueueKeys('app/q'), () => ({})).dateOf(revision);
     assert.equal(dateMs === undefined, /etcd|shared/.test(kind.name));
   });
 }
