@@ -277,6 +277,8 @@ export class HttpServer implements ConnectionsOwner {
     }
     const entrance = this.#entrances.get(incoming.socket);
     const isServed = entrance?.serves?.(incoming.url) ?? true;
+    // A port for metrics is often open to more machines than the client port, so it must not let them guess passwords, or lock users out.
+    if (entrance !== undefined) incoming.headers.authorization = undefined;
     if (isServed && this.#options.page?.(incoming, outgoing) === true) return;
     const answer = isServed ? this.#earlyAnswers.find(incoming, outgoing) : entrance?.refusal;
     if (answer !== undefined) this.#answer(incoming, outgoing, answer);
