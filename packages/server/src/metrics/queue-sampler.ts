@@ -5,7 +5,7 @@ import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Member, ServedDoor } from '@quorate/replica';
 import { MemberBackend, ownerDoor } from '@quorate/replica/serving';
-import { rangeOf } from '@quorate/store';
+import { rangeOf, SLICE_STEPS } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import { readLimitOf } from '../common/read-limits.js';
 
@@ -66,7 +66,7 @@ export class QueueSampler {
   async #runRound(door: ServedDoor): Promise<void> {
     const begunMs = performance.now();
     try {
-      const { names, count } = listedIn(door);
+      const { names, count } = await listedIn(door);
       const counts = count === 0 ? undefined : await countAll(door, names);
       this.#latest = counts && { counts, omitted: count - counts.size };
     } catch (error) {
@@ -79,16 +79,31 @@ export class QueueSampler {
   }
 }
 
-/** Returns the first names in the list of queues, and the list's length. A key can have a megabyte, so a long one is not even copied. */
-function listedIn(door: ServedDoor): { readonly names: readonly string[]; readonly count: number } {
+/**
+ * Returns the oldest names in the list of queues, so that a tenant's new queues displace no other, and the list's length. A key can have a
+ * megabyte, so a long one is not even copied.
+ */
+async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(PREFIX));
-  const walk = door.store().walkRange(rangeOf(key, rangeEnd, { keysOnly: true, limit: QUEUES_MAX }));
+  const walk = door
+    .store()
+    .walkRange(
+      rangeOf(key, rangeEnd, { keysOnly: true, limit: QUEUES_MAX, sortTarget: 'create', sortOrder: 'ascending' }),
+    );
   const names: string[] = [];
   if ('kind' in walk) return { names, count: 0 };
-  while (!walk.isDone) {
-    if (!walk.step() || walk.keyBytes > PREFIX.length + NAME_BYTES_MAX + 1) continue;
-    const name = queueIn(Buffer.from(walk.key, 'latin1'));
-    if (name !== undefined) names.push(name);
+  try {
+    for (let steps = 1; !walk.isDone; steps++) {
+      if (steps % SLICE_STEPS === 0) {
+        walk.keep(true);
+        await nextTurn();
+      }
+      if (!walk.step() || walk.keyBytes > PREFIX.length + NAME_BYTES_MAX + 1) continue;
+      const name = queueIn(Buffer.from(walk.key, 'latin1'));
+      if (name !== undefined) names.push(name);
+    }
+  } finally {
+    walk.release();
   }
   return { names, count: walk.count };
 }

@@ -82,7 +82,9 @@ test('queues beyond the limits are counted as omitted, and hide no other', async
   await store.queue('c').add(0);
   await store.kv.put(`c/jobs/${'x'.repeat(1_000_000)}`, '');
   for (let at = 0; at < 1_002; at++) await store.kv.put(`quorate/queues/d${at}/`, '');
-  await awaitLines(address, 'quorate_queues_omitted 8', 'quorate_queue_workers{queue="d0"} 0');
+  await store.kv.put('quorate/queues/a-newcomer/', '');
+  await awaitLines(address, 'quorate_queues_omitted 9', 'quorate_queue_workers{queue="d996"} 0');
+  assert.doesNotMatch((await scrape(address)).join(), /newcomer/);
   assert.equal((await scrape(address)).length, 10 * 997 + 1);
 });
 
