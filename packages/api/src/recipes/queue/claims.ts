@@ -144,6 +144,7 @@ export class Claims {
       return this.#claiming(this.#write(compare, operations, isGrowing));
     };
     const { succeeded, revision, results } = await this.#remembering(steps, write);
+    this.#expectsPostponed ||= !succeeded;
     return succeeded ? steps.map(({ next }, index) => claimIn(next, revision, results[index])) : undefined;
   }
 
