@@ -16,10 +16,11 @@ import { QueueReader } from './reader.js';
 import { type ReadyJob, readySince } from './ready-since.js';
 
 export const SAMPLE_JOBS = 250;
-/** Most requests that look for a ready job beyond the sample, and most that look for groups without a turn. */
+/** Most requests that look for a ready job beyond the sample. */
 const READS_MAX = 64;
-/** Keys in each read of the groups after the first. A read skips the rest of the line at which the previous read has ended. */
-const PLACES_MAX = 32;
+/** Most reads of the groups' lines, and the keys in each. A read skips the rest of the line at which the previous read has ended. */
+const LINE_READS_MAX = 8;
+const PLACES_MAX = 500;
 
 interface Sample {
   readonly revision: number;
@@ -29,24 +30,32 @@ interface Sample {
   readonly readyMin: number;
 }
 
+/** The further reads get half of the time that is left, and never fail the call for time or permissions: a caller may need only the states. */
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
-  const reader = new QueueReader(store, keys, budget(store.clock, call));
+  const left = budget(store.clock, call);
   const counts = await stateCountsOf(store, keys, call);
   if (counts.paused || counts.waiting === 0) return { ...counts, ready: 0 };
+  const { deadlineMs } = left();
+  const reader = new QueueReader(
+    store,
+    keys,
+    budget(store.clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) }),
+  );
+  let count = counts.waiting;
   try {
     const all = prefixRange(octets(keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
-    const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
     // Only a worker's dispatcher gives turns, so without one the first job of a group may still be marked as behind.
-    const firsts = counts.workers === 0 ? await firstsWithoutTurn(reader) : [];
-    const count = Math.min(counts.waiting, sample.readyMin + firsts.length);
+    const mayLackTurns = counts.workers === 0 && sample.readyMin < counts.waiting;
+    const firsts = mayLackTurns ? await firstsWithoutTurn(reader, counts.delayed > 0) : [];
+    count = Math.min(counts.waiting, sample.readyMin + firsts.length);
+    const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
     if (ready.length + firsts.length === 0) return { ...counts, ready: count };
     const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
     return { ...counts, ready: count, oldestReadyMs: Math.max(0, Math.round(store.clock.dateMs() - sinceMs)) };
   } catch (error) {
-    // The user may have permissions for the counted prefixes alone.
-    if (error instanceof StoreError && error.kind === 'denied') return { ...counts, ready: counts.waiting };
-    throw error;
+    if (!(error instanceof StoreError) || (error.kind !== 'denied' && error.code !== 'timeout')) throw error;
+    return { ...counts, ready: count };
   }
 }
 
@@ -92,19 +101,20 @@ function between(first: Uint8Array, last: Uint8Array): Uint8Array {
 }
 
 /** Returns the first job of each line that has no `turn` key, unless that job is delayed. */
-async function firstsWithoutTurn(reader: QueueReader): Promise<readonly ReadyJob[]> {
+async function firstsWithoutTurn(reader: QueueReader, hasDelays: boolean): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const all = prefixRange(octets(keys.groups));
   const lines = new Map<string, KeyValue[]>();
-  for (let [key, reads] = [all.key, 0]; reads < READS_MAX; reads++) {
-    const limit = reads === 0 ? SAMPLE_JOBS : PLACES_MAX;
-    const [{ keyValues, count }] = (await reader.read([{ ...all, key, limit, keysOnly: false }])) as [RangeResult];
+  for (let [key, reads] = [all.key, 0]; reads < LINE_READS_MAX; reads++) {
+    const [{ keyValues, count }] = (await reader.read([{ ...all, key, limit: PLACES_MAX, keysOnly: false }])) as [
+      RangeResult,
+    ];
     let line: string | undefined;
     for (const place of keyValues) {
       line = keys.lineIn(textOf(place.key));
-      if (line !== undefined) lines.set(line, [...(lines.get(line) ?? []), place]);
+      if (line !== undefined && lines.get(line)?.push(place) === undefined) lines.set(line, [place]);
     }
-    if (line === undefined || count <= limit) break;
+    if (line === undefined || count <= PLACES_MAX) break;
     key = prefixRange(octets(line)).rangeEnd;
   }
   const firsts = [...lines].flatMap(([line, places]) => {
@@ -114,6 +124,7 @@ async function firstsWithoutTurn(reader: QueueReader): Promise<readonly ReadyJob
     ) as [KeyValue];
     return { id: textOf(key).slice(line.length), revision: modRevision, line: { prefix: line, places } };
   });
+  if (!hasDelays) return firsts;
   const delays = await reader.get(firsts.map(({ id }) => keys.of('delays', id)));
   return firsts.filter((_, at) => delays[at] === undefined);
 }

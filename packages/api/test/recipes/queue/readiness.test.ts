@@ -157,3 +157,33 @@ test('a long queue counts all its ready jobs, and each of many groups once', asy
   await queue.addMany(many(600, (at) => ({ group: `g${at % 100}` })));
   assert.deepEqual(await figures(), [700, 0]);
 });
+
+test('a deadline that sufficed for the states never fails counts()', async (t) => {
+  const store = testStore({ delayMs: 40 });
+  t.after(() => store.close());
+  const queue = store.queue('q');
+  await Promise.all([queue.add(1, { group: 'g' }), store.clock.advance(1_000)]);
+  const [counts] = await Promise.all([queue.counts({ deadlineMs: 120 }), store.clock.advance(1_000)]);
+  assert.deepEqual(counts, { running: 0, waiting: 1, delayed: 0, failed: 0, workers: 0, paused: false, ready: 1 });
+});
+
+test('2,000 groups without a worker are counted in a dozen requests', async (t) => {
+  const { store, queue, figures } = sceneOf(t);
+  await queue.addMany(many(4_000, (at) => ({ group: `g${at % 2_000}` })));
+  const { mock } = t.mock.method(Store.backendOf(store), 'txn');
+  assert.deepEqual(await figures(), [2_000, 0]);
+  assert.ok(mock.callCount() <= 12, `${mock.callCount()} requests`);
+});
+
+test("another worker's postponements do not keep a worker from batching its results", async (t) => {
+  const { store, work } = sceneOf(t);
+  const queue = store.queue<number>('q', { keepDoneMs: HOUR_MS });
+  await queue.addMany(many(200, () => ({})));
+  await work(200, postpone);
+  await store.clock.advance(6 * HOUR_MS);
+  const before = (await store.kv.put('other', '')).revision;
+  void queue.work(() => {}, { parallel: 16 });
+  await store.clock.advance(1_000);
+  const writes = (await store.kv.put('other', '')).revision - before;
+  assert.deepEqual([(await queue.counts()).done, writes < 100], [200, true], `${writes} writes`);
+});
