@@ -187,13 +187,14 @@ groups:
           description: The member's log names the limit, and `quorate top` the busiest callers. See "The budget" in docs/reference/limits.md.
       # Every member reports every queue. The label `queue` is missing if the scraper may not monitor. A paused queue has no ready jobs.
       - alert: QuorateQueueHasNoWorker
-        expr: max by (queue) (quorate_queue_unattended_jobs{job="quorate"}) > 0
+        # The median keeps the alert firing through a member's restart, and beside a worker that crashes soon after each start.
+        expr: max by (queue) (quantile_over_time(0.5, quorate_queue_unattended_jobs{job="quorate"}[2m])) > 0
         for: 5m
         labels:
           severity: critical
         annotations:
           summary: '{{ $value }} ready jobs of {{ or $labels.queue "some queue" }} have no worker'
-          description: Start the queue's workers, or pause the queue. `quorate queue list` shows the queues without workers.
+          description: Start the queue's workers, or pause the queue. `quorate queue list PREFIX` shows the queues without workers, to a user who may read that prefix.
       - alert: QuorateQueueBehind
         expr: max by (queue) (quorate_queue_oldest_ready_seconds{job="quorate"}) > 15 * 60
         for: 5m

@@ -31,7 +31,9 @@ async function startPrometheus(t: TestContext, targets: readonly string[]): Prom
   const rules = readFileSync(RULES, 'utf8');
   writeFileSync(
     path.join(folder, 'alerts.yaml'),
-    IS_REAL ? rules : rules.replaceAll('for: 5m', 'for: 2s').replace('> 15 * 60', '> 3'),
+    IS_REAL
+      ? rules
+      : rules.replaceAll('for: 5m', 'for: 2s').replace('> 15 * 60', '> 3').replace('}[2m])) > 0', '}[6s])) > 0'),
   );
   const login = { username: 'prometheus', password };
   const anonymous = { targets: targets.slice(0, 1), labels: { job: 'quorate', instance: 'anonymous' } };
