@@ -1,6 +1,6 @@
 /** Says why the waiting jobs of a queue do not start. */
 import type { VNode } from 'preact';
-import { formatCount, formatSetting } from '../../common/format.js';
+import { formatCount, formatNumber, formatSetting } from '../../common/format.js';
 import { setParams } from '../../common/route.js';
 import { Button, KeyText, Notice, Time } from '../../kit/index.js';
 import type { JobGroup, QueueRow, Worker } from '../../protocol/work.js';
@@ -30,9 +30,13 @@ export function WhyJobsWait(facts: Facts): VNode | null {
   if (queue.waiting === 0) return null;
   if (isDeserted(queue))
     return (
-      <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
-        Start a process that calls <code>work()</code> on this queue.
-      </Notice>
+      <>
+        <Notice tone="warn" title={`No worker takes the ${formatCount(queue.waiting, 'waiting job')}.`}>
+          {queue.ready === 0 ? 'None' : formatNumber(queue.ready)} could start now. Start a process that calls{' '}
+          <code>work()</code> on this queue.
+        </Notice>
+        <JobsBehind {...facts} />
+      </>
     );
   return (
     <>
