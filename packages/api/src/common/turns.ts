@@ -6,7 +6,7 @@
  *
  * A name has one line for callers with a deadline and one for those without, and their fronts alternate. No overload removes a caller
  * without a deadline, so in one line those callers would shut the others out until long after a rush. A caller without a deadline first
- * lets the earlier ones with a deadline finish, so that it never makes one of them late.
+ * lets the earlier ones with a deadline finish, so that it does not halve their rate.
  */
 
 /** The weight of the newest duration in a line's means. The means start at 0, so that one stalled commit does not refuse a whole burst. */
@@ -110,8 +110,8 @@ export class TurnOrder {
   /** The lines that have callers, by name. */
   readonly #withDeadline = new Map<string | undefined, Line<TurnTaker>>();
   readonly #withoutDeadline = new Map<string | undefined, Line<TurnTaker>>();
-  /** For each name, the end of the newest caller with a deadline. */
-  readonly #newest = new Map<string, Promise<void>>();
+  /** For each name, the end of all its present callers with a deadline. */
+  readonly #ends = new Map<string, Promise<void>>();
   /** For each claimed name, the end of its last claim. */
   readonly #claims = new Map<string, Promise<unknown>>();
 
@@ -122,7 +122,7 @@ export class TurnOrder {
 
   /** Returns the ends that a caller without a deadline awaits before it chooses its line. */
   earlierWithDeadline(names: readonly string[]): readonly Promise<void>[] {
-    return names.flatMap((name) => this.#newest.get(name) ?? []);
+    return names.flatMap((name) => this.#ends.get(name) ?? []);
   }
 
   /** Returns the line of the busiest name. */
@@ -152,7 +152,7 @@ export class TurnOrder {
       if (line.name !== undefined) lines.set(line.name, line);
       claim();
     }
-    const leave = givenMs === Infinity || line.name === undefined ? undefined : this.#noteNewest(line.name);
+    const leave = givenMs === Infinity || line.name === undefined ? undefined : this.#noteEnd(line.name);
     const end = (): void => {
       leave?.();
       if (!line.callers.delete(caller) || claimed === undefined) return;
@@ -165,14 +165,15 @@ export class TurnOrder {
   }
 
   /** Returns the function that the caller calls at its end. */
-  #noteNewest(name: string): () => void {
+  #noteEnd(name: string): () => void {
     let leave!: () => void;
-    const left = new Promise<void>((resolve) => (leave = resolve));
-    this.#newest.set(name, left);
-    return () => {
-      if (this.#newest.get(name) === left) this.#newest.delete(name);
-      leave();
-    };
+    const own = new Promise<void>((resolve) => (leave = resolve));
+    // The newest caller may be the first to leave, for its signal or its short deadline.
+    const all: Promise<void> = Promise.all([this.#ends.get(name), own]).then(() => {
+      if (this.#ends.get(name) === all) this.#ends.delete(name);
+    });
+    this.#ends.set(name, all);
+    return leave;
   }
 
   /** Prefers a caller whose other names are free. The line's name would be idle while the first caller waits for a second busy name. */

@@ -214,7 +214,8 @@ test('later updates without a deadline make no earlier transaction late', async 
   await using store = testStore({ delayMs: 80 });
   const stock = store.value('stock').json({ initial: 0 });
   const burst = offer(store, 45, 1, () => store.transact((tx) => tx.update(stock, (old) => old + 1)));
-  await store.clock.advance(500);
+  const hasty = store.transact((tx) => tx.update(stock, (old) => old), { deadlineMs: 400 });
+  await Promise.all([assert.rejects(hasty), store.clock.advance(500)]);
   const later = offer(store, 45, 1, () => stock.update((old) => old + 1));
   assert.equal(countOf((await settled(store, Promise.all([burst, later]))).flat(), 'ok'), 90);
 });
