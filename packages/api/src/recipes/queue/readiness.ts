@@ -30,7 +30,7 @@ interface Sample {
   readonly readyMin: number;
 }
 
-/** The further reads get half of the time that is left, and never fail the call for time or permissions: a caller may need only the states. */
+/** The further reads get half of the time that is left, and never fail the call for time, load or permissions: a caller may need only the states. */
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
   const left = budget(store.clock, call);
   const counts = await stateCountsOf(store, keys, call);
@@ -54,7 +54,8 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
     const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
     return { ...counts, ready: count, oldestReadyMs: Math.max(0, Math.round(store.clock.dateMs() - sinceMs)) };
   } catch (error) {
-    if (!(error instanceof StoreError) || (error.kind !== 'denied' && error.code !== 'timeout')) throw error;
+    if (!(error instanceof StoreError) || (error.kind !== 'denied' && !['timeout', 'busy'].includes(error.code)))
+      throw error;
     return { ...counts, ready: count };
   }
 }

@@ -30,7 +30,7 @@ export function QueueState({ queue }: { readonly queue: QueueRow }): VNode {
   if (queue.problem !== undefined) return <Pill tone="bad">Bad record</Pill>;
   if (queue.paused) return <Pill>Paused</Pill>;
   if (isDeserted(queue)) return <Pill tone={queue.waiting > 0 ? 'warn' : 'neutral'}>No workers</Pill>;
-  if (queue.running === 0 && queue.waiting > 0) return <Pill>Blocked</Pill>;
+  if (queue.running === 0 && queue.waiting > 0 && queue.ready === 0) return <Pill>Blocked</Pill>;
   return <Status tone={queue.running > 0 ? 'accent' : 'ok'}>{queue.running > 0 ? 'Working' : 'Ready'}</Status>;
 }
 
