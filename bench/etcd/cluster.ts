@@ -148,7 +148,7 @@ export function requireTools(): void {
 export function machine(): string {
   const [cpu] = os.cpus();
   const memory = Math.round(os.totalmem() / 2 ** 30);
-  return `${os.cpus().length} x ${cpu?.model.trim()}, ${memory} GiB, ${os.type()} ${os.release()}`;
+  return `${os.cpus().length} cores of ${cpu?.model.trim()}, ${memory} GiB, ${os.type()} ${os.release()}`;
 }
 
 export function today(): string {
