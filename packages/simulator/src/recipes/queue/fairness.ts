@@ -1,5 +1,5 @@
 /**
- * Judges a queue's fairness (docs/guide/queues.md) by the revisions that the cluster commits, once the faults have ended. The rules:
+ * Judges a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have ended. The rules:
  *
  *   turn       a ready job waits for one turn of each other group, the ungrouped jobs that were ready before it, and the slack [J8]
  *   free slot  no slot stays free for long while a job may run [J9]
