@@ -86,7 +86,7 @@ async function ratesOf(start: Start, way: Way, members: number): Promise<number[
     await replyOf(first, { step: 'audit' });
     return rates;
   } finally {
-    for (const client of clients) client.kill();
+    for (const client of clients) if (client.connected) client.disconnect();
     await servers.stop();
   }
 }
