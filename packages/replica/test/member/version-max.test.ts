@@ -24,7 +24,7 @@ test('a cluster does not pass the version that one of its members allows', async
     assert.equal(member.cluster.status().clusterVersion, VERSIONS.highest);
     await assert.rejects(
       open({ dir, clusterVersionMax: VERSIONS.highest + 1 }),
-      /^QuorateError: clusterVersionMax is \d; allowed: an integer/u,
+      /^QuorateError: clusterVersionMax is \d+; allowed: an integer/u,
     );
   } finally {
     await member.close();

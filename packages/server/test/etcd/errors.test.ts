@@ -46,11 +46,14 @@ const EXPECTED: Readonly<Record<ErrorCode, readonly [code: keyof typeof GRPC_COD
   'bad-transferee': ['FAILED_PRECONDITION', 'etcdserver: bad leader transferee'],
 };
 
+// These refusals have names that etcd lacks.
+const OWN_REFUSALS: Record<string, string> = { 'answer-too-large': 'AnswerTooLarge', 'out-of-bounds': 'OutOfBounds' };
+
 for (const [code, [grpcCode, text]] of Object.entries(EXPECTED)) {
   test(`${code} is told as "${text}"`, () => {
     const error = new QuorateError(code as ErrorCode, 'rejected', 'message');
     const status = code === 'answer-too-large' && { httpStatus: 413 };
-    const refusal = status ? 'AnswerTooLarge' : etcdErrorNameOf(text);
+    const refusal = OWN_REFUSALS[code] ?? etcdErrorNameOf(text);
     assert.deepEqual(errorFailure(error), { code: GRPC_CODES[grpcCode], refusal, message: text, ...status });
   });
 }
