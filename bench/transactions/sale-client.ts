@@ -73,7 +73,7 @@ async function etcdShop(hosts: string[]): Promise<Shop> {
       }),
     count: async () => ({
       left: Number(await client.get(STOCK).number()),
-      orders: Number(await client.getAll().prefix(ORDERS).count()),
+      orders: await client.getAll().prefix(ORDERS).count(),
     }),
   };
 }

@@ -10,6 +10,10 @@ function refusalOf(key: string) {
   return { kind: 'conflict', code: 'out-of-bounds', outcome: 'rejected', key };
 }
 
+function takeFrom(key: string) {
+  return op.increment(key, -1, { min: 0 });
+}
+
 export function testBounds(opened: () => Opened): void {
   const text = async (key: string) => (await opened().store.kv.get(key))?.value.toString();
   const commit = (...operations: Operation[]) =>
@@ -51,15 +55,14 @@ export function testBounds(opened: () => Opened): void {
   test('a refused increment takes its transaction along, and counts only in a branch that runs', async () => {
     const { store } = opened();
     const [full, empty, order] = ['app/cart/full', 'app/cart/empty', 'app/cart/order'];
-    const take = (key: string) => op.increment(key, -1, { min: 0 });
     const { revision } = await store.kv.put(full, '1');
-    const skipped = op.txn([when.exists(order)], [take('app/cart/other')]);
-    await assert.rejects(commit(op.put(order, ''), skipped, take(full), take(empty)), refusalOf(empty));
-    const otherwise = store.txn().when(when.exists(order)).do(take(full)).otherwise(take(empty));
+    const skipped = op.txn([when.exists(order)], [takeFrom('app/cart/other')]);
+    await assert.rejects(commit(op.put(order, ''), skipped, takeFrom(full), takeFrom(empty)), refusalOf(empty));
+    const otherwise = store.txn().when(when.exists(order)).do(takeFrom(full)).otherwise(takeFrom(empty));
     await assert.rejects(otherwise.commit(), refusalOf(empty));
     assert.equal((await store.kv.range({ prefix: 'app/cart/' })).keyValues.at(0)?.modRevision, revision);
     assert.equal(await text(order), undefined);
-    await commit(op.put(order, ''), op.txn([when.exists(order)], [take(empty)], [take(full)]));
+    await commit(op.put(order, ''), op.txn([when.exists(order)], [takeFrom(empty)], [takeFrom(full)]));
     assert.deepEqual([await text(full), await text(empty), await text(order)], ['0', undefined, '']);
   });
 

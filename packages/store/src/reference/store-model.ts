@@ -43,6 +43,11 @@ function inRange(key: string, { key: from, rangeEnd }: KeyRange): boolean {
   return rangeEnd === undefined ? key === from : key >= from && (rangeEnd === '\0' || key < rangeEnd);
 }
 
+function boundedIn(operation: Operation): readonly Operation[] {
+  if (operation.kind === 'txn') return [...operation.success, ...operation.failure].flatMap(boundedIn);
+  return operation.kind === 'put' && operation.update?.bounds !== undefined ? [operation] : [];
+}
+
 const byKey = ([left]: [string, ModelValue], [right]: [string, ModelValue]): number => (left < right ? -1 : 1);
 
 export class StoreModel {
@@ -411,8 +416,7 @@ class Run {
   readonly #putKeys = new Set<string>();
   /** The id for a new lease that each of the command's puts gives. */
   readonly #newLeases: LeaseId[] = [];
-  /** The command's bounded increments, whether or not their branch runs. */
-  readonly #bounded: PutOperation[] = [];
+  #bounded: readonly Operation[] = [];
   readonly #model: StoreModel;
   readonly #limits: WriteLimits | undefined;
 
@@ -434,14 +438,8 @@ class Run {
     // Validate against the current state before changing anything: first the puts, then the ranges.
     this.#check(operation, 'put', 0);
     this.#check(operation, 'range', 0);
-    this.#listBounded(operation);
+    this.#bounded = boundedIn(operation);
     return this.#run(operation, 0);
-  }
-
-  #listBounded(operation: Operation): void {
-    if (operation.kind === 'put' && operation.update?.bounds !== undefined) this.#bounded.push(operation);
-    if (operation.kind !== 'txn') return;
-    for (const nested of [...operation.success, ...operation.failure]) this.#listBounded(nested);
   }
 
   deleteKeys(keys: readonly string[]): void {
@@ -625,10 +623,9 @@ class Run {
     }
     const revision = this.#model.revision + 1;
     const value = operation.ignoreValue ? (before?.value ?? '') : this.#computed(operation, before);
-    const bounds = operation.update?.bounds;
-    if (bounds !== undefined && (Number(value) < bounds.min || Number(value) > bounds.max)) {
+    const { min = -Infinity, max = Infinity } = operation.update?.bounds ?? {};
+    if (Number(value) < min || Number(value) > max)
       throw new Refusal('out-of-bounds', this.#bounded.indexOf(operation));
-    }
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.left.add(before.lease);
     // The map keeps its keys in the order of their last writes, which tells the oldest slot of a rate limit.

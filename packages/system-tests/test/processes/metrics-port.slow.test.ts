@@ -4,6 +4,11 @@ import { test } from 'node:test';
 import { connect } from '@quorate/client';
 import { EtcdServers, freePorts, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 
+async function scrape(address: string, password: string): Promise<string> {
+  const headers = { authorization: `Basic ${btoa(`root:${password}`)}` };
+  return await (await fetch(`http://${address}/metrics`, { headers })).text();
+}
+
 test('the port of --listen-metrics-urls neither confirms a password nor locks its user out', async (t) => {
   const [port = 0] = await freePorts(1);
   const flags = { 'listen-metrics-urls': `http://127.0.0.1:${port}` };
@@ -16,10 +21,6 @@ test('the port of --listen-metrics-urls neither confirms a password nor locks it
   await auth.addRole('root');
   await auth.grantRole('root', 'root');
   await auth.enable();
-  const scrape = async (address: string, password: string): Promise<string> => {
-    const headers = { authorization: `Basic ${btoa(`root:${password}`)}` };
-    return await (await fetch(`http://${address}/metrics`, { headers })).text();
-  };
   const metrics = `127.0.0.1:${port}`;
   await waitUntil(async () => (await scrape(metrics, 'a good password')).includes('\nquorate_queue_ready_jobs 1\n'));
   for (let guess = 0; guess < 10; guess++) await scrape(metrics, `guess ${guess}`);

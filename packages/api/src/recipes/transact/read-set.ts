@@ -146,7 +146,7 @@ export class ReadSet {
     const others = keys.filter((_, at) => fetched[at] === undefined);
     // The fetch may have failed for a key that this run does not read, or for its size.
     const [known, rest] = await Promise.all([
-      Promise.all(fetched).catch(() => undefined),
+      Promise.all(fetched.map(async (found) => await found)).catch(() => undefined),
       others.length === 0 ? [] : this.#read(others),
     ]);
     if (known === undefined) return await this.#read(keys);
