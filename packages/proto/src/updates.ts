@@ -9,6 +9,15 @@ import { mergePatch, PATCH_DEPTH_MAX } from './json/merge-patch.js';
 /** `increment` adds whole numbers that are stored as text, `append` adds bytes at the end, and `merge` applies a JSON Merge Patch. */
 export type Computation = 'increment' | 'append' | 'merge';
 
+/** The computation for each `change` of a put, except for the checks of rate limits. */
+export const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
+  SET: undefined,
+  INCREMENT: 'increment',
+  BOUNDED_INCREMENT: 'increment',
+  APPEND: 'append',
+  MERGE: 'merge',
+};
+
 /**
  * Why an update failed:
  * - `not-a-number`: the current value, the operand or their sum is not an integer within the allowed range.

@@ -4,7 +4,7 @@
  */
 import type { MessageInit, PutRequest, TxnRequest } from '@quorate/proto';
 import { boundsIn, isWithin } from '@quorate/proto/counter-bounds';
-import { type Computation, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
+import { COMPUTATIONS, UPDATE_REFUSALS, updatedValue } from '@quorate/proto/updates';
 import { backoffMs } from '../common/backoff.js';
 import type { Bounds } from '../common/bounds.js';
 import { pause } from '../common/clock.js';
@@ -17,13 +17,6 @@ import type { Leases } from './leases.js';
 import { when } from './operations.js';
 
 type Put = MessageInit<PutRequest>;
-
-const COMPUTATIONS: Readonly<Record<string, Computation>> = {
-  INCREMENT: 'increment',
-  BOUNDED_INCREMENT: 'increment',
-  APPEND: 'append',
-  MERGE: 'merge',
-};
 
 /** Maximum backoff in milliseconds after a write conflict. */
 const PAUSE_MS_MAX = 50;

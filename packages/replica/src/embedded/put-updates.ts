@@ -1,17 +1,9 @@
 /** Translates Quorate's extensions to etcd's PutRequest: computed values, TTLs and rate limits. */
 import type { MessageInit, PutRequest } from '@quorate/proto';
 import { boundsIn } from '@quorate/proto/counter-bounds';
-import { type Computation, numberIn } from '@quorate/proto/updates';
+import { COMPUTATIONS, numberIn } from '@quorate/proto/updates';
 import { type LeaseId, NO_LEASE, type PutOperation } from '@quorate/store';
 import { slotLease } from '@quorate/store/write/take-slot';
-
-const COMPUTATIONS: Readonly<Record<string, Computation | undefined>> = {
-  SET: undefined,
-  INCREMENT: 'increment',
-  BOUNDED_INCREMENT: 'increment',
-  APPEND: 'append',
-  MERGE: 'merge',
-};
 
 /** Random numbers for lease ids. One call to the generator costs as much for 256 of them as for one. */
 const drawn = new BigUint64Array(256);
