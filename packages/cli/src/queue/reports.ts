@@ -1,5 +1,5 @@
 /** `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control characters. */
-import { SAMPLE_JOBS } from '@quorate/api/recipes/queue/readiness';
+import { isAgeSampled } from '@quorate/api/recipes/queue/readiness';
 import {
   type ClientStore,
   type JobState,
@@ -144,8 +144,7 @@ function countsRow(summary: Summary): Row {
   const { name, paused, running, waiting, delayed, failed, workers, done, ready, oldestReadyMs } = summary;
   const state = paused ? 'paused' : workers === 0 && running === 0 ? 'no workers' : 'active';
   const numbers = [running, waiting, delayed, failed, workers, done, ready].map((count) => count?.toString());
-  // In a long queue, the age is that of a sample.
-  const atLeast = running + waiting + delayed > SAMPLE_JOBS ? '>=' : '';
+  const atLeast = isAgeSampled(summary) ? '>=' : '';
   return [name, state, ...numbers, oldestReadyMs === undefined ? undefined : atLeast + ageOf(oldestReadyMs)];
 }
 

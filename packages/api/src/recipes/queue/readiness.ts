@@ -15,7 +15,7 @@ import type { QueueKeys } from './keys.js';
 import { QueueReader } from './reader.js';
 import { type ReadyJob, readySince } from './ready-since.js';
 
-export const SAMPLE_JOBS = 250;
+const SAMPLE_JOBS = 250;
 /** Most requests that look for a ready job beyond the sample. */
 const READS_MAX = 64;
 /** Most reads of the groups' lines, and the keys in each. A read skips the rest of the line at which the previous read has ended. */
@@ -28,6 +28,11 @@ interface Sample {
   readonly ready: readonly ReadyJob[];
   /** Least number of ready jobs in the sample's whole range. A job that is both delayed and behind lowers it, unless the sample has the job. */
   readonly readyMin: number;
+}
+
+/** Whether `oldestReadyMs` comes from only a part of the queue, so that an older ready job may exist. */
+export function isAgeSampled({ running, waiting, delayed }: QueueCounts): boolean {
+  return running + waiting + delayed > SAMPLE_JOBS;
 }
 
 /** The further reads get half of the time that is left, and never fail the call for time, load or permissions: a caller may need only the states. */

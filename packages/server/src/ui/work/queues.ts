@@ -5,7 +5,7 @@ import { clipped } from '@quorate/api/common/records';
 import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
 import { idsOf, stateCountsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
 import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
-import { SAMPLE_JOBS } from '@quorate/api/recipes/queue/readiness';
+import { isAgeSampled } from '@quorate/api/recipes/queue/readiness';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
 import { windowOf } from '@quorate/api/recipes/queue/windows';
 import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
@@ -39,7 +39,7 @@ const POSITION = '#';
 async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
   try {
     const { oldestReadyMs: waitedMs, ...counts } = await store.queue(name).counts({ signal });
-    const isExact = counts.waiting + counts.running + counts.delayed <= SAMPLE_JOBS;
+    const isExact = !isAgeSampled(counts);
     return { name, ...counts, oldest: waitedMs === undefined ? undefined : { waitedMs, isExact } };
   } catch (error) {
     const problem = problemOf(error);
