@@ -27,7 +27,7 @@ export class Drift {
     this.#option = option;
   }
 
-  /** Earlier values up to `endedMs` no longer count. */
+  /** Records a name's value. Values up to `endedMs` are forgotten, because a `resetAt` that has passed is rightly replaced. */
   note(name: string, valueMs: number, endedMs: number = 0): void {
     const known = this.#values?.get(name) ?? [];
     if (this.#values === undefined || known.includes(valueMs)) return;
