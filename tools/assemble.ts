@@ -2,8 +2,8 @@
  * Builds the `dist` directory of the npm package `quorate`. That one package contains the code of all packages in this repository:
  *
  *     dist/programs     the programs and libraries, and the files that they share
- *     dist/types        the declarations of the libraries
- *     dist/require      the libraries and their declarations as CommonJS
+ *     dist/require      the libraries as CommonJS, and their declarations
+ *     dist/types        an ES module for each library that re-exports those declarations
  *
  * Node.js, Bun and bundlers can require() an ES module, so package.json sends them to dist/programs, and a program that both imports and
  * requires the package gets one copy of its classes. The code in dist/require is for the other loaders, such as Jest's.
@@ -13,7 +13,8 @@
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { rolldown } from 'rolldown';
+import { type Plugin, rolldown } from 'rolldown';
+import { minifySync, parseSync, Visitor } from 'rolldown/utils';
 import { isDependency, ROOT } from './files.js';
 import { LIBRARIES } from './libraries.js';
 
@@ -53,10 +54,31 @@ function copyDeclarations(file: string, to: string, done: Set<string>): void {
   writeFileSync(target, rewritten);
 }
 
+/**
+ * Minifies the code, but keeps the names of classes and functions, which errors and stack traces show. Each function and method still
+ * begins a line, because Node.js prints the whole line at which an uncaught error was thrown.
+ */
+const MINIFY: Plugin = {
+  name: 'minify',
+  generateBundle(_options, files) {
+    for (const file of Object.values(files)) {
+      if (file.type !== 'chunk') continue;
+      const mangle = { toplevel: true, keepNames: true };
+      const { code, errors } = minifySync(file.fileName, file.code, { compress: false, mangle });
+      if (errors.length > 0) throw new Error(`cannot minify ${file.fileName}: ${errors[0]?.message}`);
+      const { program } = parseSync(file.fileName, code);
+      const starts = [0, ...program.body.map(({ start }) => start)];
+      new Visitor({ MethodDefinition: ({ start }) => void starts.push(start) }).visit(program);
+      const sorted = [...new Set(starts)].toSorted((a, b) => a - b);
+      file.code = sorted.map((start, at) => code.slice(start, sorted[at + 1])).join('\n');
+    }
+  },
+};
+
 /** Converts the bundled libraries to CommonJS. Dynamic imports become require() calls, because Jest has no import(). */
 async function writeCommonJs(programs: string, to: string): Promise<void> {
   const input = Object.fromEntries(LIBRARIES.map(({ name }) => [name, path.join(programs, `${name}.js`)]));
-  const build = await rolldown({ input, platform: 'node', external: isDependency });
+  const build = await rolldown({ input, platform: 'node', external: isDependency, plugins: [MINIFY] });
   await build.write({
     dir: to,
     format: 'cjs',
@@ -75,19 +97,17 @@ async function assemble(): Promise<void> {
   if (!existsSync(programs)) throw new Error('build first: make build');
   cpSync(programs, path.join(DIST, 'programs'), { recursive: true });
   const forRequire = path.join(DIST, 'require');
-  const [modern, old] = [new Set<string>(), new Set<string>()];
+  const forImport = path.join(DIST, 'types');
+  mkdirSync(forImport);
+  const done = new Set<string>();
   for (const { name, module } of LIBRARIES) {
     const declaration = path.join(PACKAGES, module.replace(/\.js$/, '.d.ts'));
-    for (const [to, done] of [
-      [path.join(DIST, 'types'), modern],
-      [forRequire, old],
-    ] as const) {
-      copyDeclarations(declaration, to, done);
-      const entrance = `./${place(declaration)
-        .replaceAll(path.sep, '/')
-        .replace(/\.d\.ts$/, '.js')}`;
-      writeFileSync(path.join(to, `${name}.d.ts`), `export * from '${entrance}';\n`);
-    }
+    copyDeclarations(declaration, forRequire, done);
+    const entry = place(declaration)
+      .replaceAll(path.sep, '/')
+      .replace(/\.d\.ts$/, '.js');
+    writeFileSync(path.join(forRequire, `${name}.d.ts`), `export * from './${entry}';\n`);
+    writeFileSync(path.join(forImport, `${name}.d.ts`), `export * from '../require/${entry}';\n`);
   }
   await writeCommonJs(programs, forRequire);
 }

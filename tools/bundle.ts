@@ -3,7 +3,7 @@
  * the 300 modules, so programs start much faster from bundles (docs/internals/decisions/0018).
  *
  * Only this repository's packages are bundled. Third-party dependencies stay outside the bundles, so that they keep their licences and get
- * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified, so stack
+ * their own updates. Modules that are loaded on demand, such as the simulator, stay in separate files. Nothing is minified here, so stack
  * traces show the original names. Comments are removed, because V8 keeps a script's whole text in memory.
  *
  * The web page is the exception: it runs in browsers, so page.ts bundles it with its libraries, whose licences go beside the programs.
