@@ -1,14 +1,12 @@
 /** Writes docs/reference/command-line.md, and the report of all commands and flags. */
-import { flagName, settings } from '@quorate/server/config';
+import { settings } from '@quorate/server/config';
 import type { Argument, Command, Option } from 'commander';
 import type { CommandHelp } from './commands.js';
 import { etcdFlagLines } from './etcd-flags.js';
 import { anchorOf, code, codeBlock, paragraphs, prose, table } from './markdown.js';
 import { reportOf } from './report.js';
 
-const SETTING_FLAGS: ReadonlySet<string | undefined> = new Set(
-  Object.values(settings).map(({ name }) => `--${flagName(name)}`),
-);
+const SETTING_FLAGS: ReadonlySet<string | undefined> = new Set(Object.values(settings).map(({ flag }) => `--${flag}`));
 
 export function commandLineBlock([program, ...all]: readonly CommandHelp[]): string {
   if (program === undefined) return '';

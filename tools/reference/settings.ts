@@ -11,6 +11,7 @@ const SETTINGS = Object.values(settings) as readonly Setting<unknown>[];
 const SECTIONS: readonly (readonly [title: string, names: RegExp])[] = [
   ['Member and cluster', /^$/],
   ['Storage', /STORE_DIR|DEBUG|SNAPSHOT|SEGMENT|DISK|QUOTA/],
+  ['Backup', /_BACKUP_|_RESTORE$/],
   ['HTTP', /_HTTP_|^ROUTER_|^SERVICE_(KEY|VAL|MAX)_/],
   ['Web page', /^QUORATE_UI/],
   ['TLS', /^QUORATE_TLS_/],
@@ -53,12 +54,18 @@ export function settingsOfFlag(flag: string): string {
 function settingsBlock(): string {
   const sections = SECTIONS.map(([title], at) => {
     const rows = SETTINGS.filter((setting) => sectionOf(setting) === at).map((setting) => {
-      const { name, doc, kind, required } = setting;
-      return [code(name), prose(doc), required === 'no' ? code(defaultOf(setting)) : 'required', prose(kind.allowed)];
+      const { name, flag, doc, kind } = setting;
+      const unset = isRequired(setting) ? 'required' : code(defaultOf(setting));
+      return [`${code(`--${flag}`)} ${code(name)}`, prose(doc), unset, prose(kind.allowed)];
     });
-    return paragraphs(`## ${title}`, table(['setting', 'description', 'default', 'allowed values'], rows));
+    return paragraphs(`## ${title}`, table(['flag and variable', 'description', 'default', 'allowed values'], rows));
   });
   return paragraphs(...sections);
+}
+
+/** Whether even a member that runs alone needs the setting. */
+function isRequired(setting: Setting<unknown>): boolean {
+  return setting.required !== 'no' && setting !== settings.raftAddress && setting !== settings.raftLeader;
 }
 
 function defaultOf({ kind, default: value }: Setting<unknown>): string {
@@ -77,7 +84,7 @@ export function variablesReport(): string {
     const value = defaultOf(setting);
     lines.set(
       setting.name,
-      `setting${setting.required === 'no' ? '' : ', required'}${value === '' ? '' : `, default ${value}`}`,
+      `setting${isRequired(setting) ? ', required' : ''}${value === '' ? '' : `, default ${value}`}`,
     );
     if (setting.secret) lines.set(`${setting.name}_FILE`, 'file with a secret');
   }

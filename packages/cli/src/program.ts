@@ -1,13 +1,11 @@
 /** Defines the CLI's options and help text. Each command is implemented in a separate file that is loaded on demand. */
 
 import { QUORATE_VERSION } from '@quorate/server/common/version';
-import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
 import { addTop } from './cluster/top-program.js';
 import { isText } from './common/argument-bytes.js';
-import { envFileOption, onlyOnce } from './common/env-file-option.js';
 import { textOfFile } from './common/input.js';
 import { CliFailure, type CliIo, EXIT } from './common/io.js';
 import { type ClientFlags, clientCommand, contextOf, examples } from './connection/client-command.js';
@@ -20,6 +18,7 @@ import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
 import type { ServeModules } from './serve/serve.js';
+import { addServe } from './serve/serve-program.js';
 import { addUi } from './serve/ui-program.js';
 import { addUndo } from './undo/undo-program.js';
 import { addUsers } from './users/users-program.js';
@@ -80,7 +79,7 @@ export function programOf(io: CliIo, loadServe: () => Promise<ServeModules>, exi
     .addHelpText('after', EXIT_CODES)
     .addHelpText(
       'after',
-      '\nExamples:\n  quorate serve --env-file .env1\n  quorate put colour blue\n  quorate get colour\n  quorate status',
+      '\nExamples:\n  quorate serve --name a --data-dir ./a --listen localhost:8888\n  quorate put colour blue\n  quorate get colour\n  quorate status',
     );
   takeEndpointsInFront(program);
   fallBackToDev(program, io);
@@ -162,67 +161,6 @@ function addDev(program: Command, io: CliIo, loadServe: () => Promise<ServeModul
       await dev(io, port, loadServe);
     });
   examples(command, 'quorate dev', 'quorate dev --port 8888');
-}
-
-function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeModules>): void {
-  const command = program
-    .command('serve')
-    .description('Run a member.')
-    .addOption(envFileOption('read settings from this file (default: .env in the working directory, if it exists)'))
-    .option('--print-config', 'print each setting with its source, and exit')
-    .option('--json', 'with --print-config: as JSON')
-    .option(
-      '--force-new-cluster',
-      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/emergencies/lost-majority.md)',
-    );
-  for (const key of settingKeys) {
-    const option = settingOption(settings[key]);
-    command.addOption(key === 'settingsFile' ? onlyOnce(option) : option);
-  }
-  examples(
-    command,
-    'quorate serve --env-file .env1',
-    'SERVER_ADDRESS=localhost:8888 quorate serve --service-debug',
-    'quorate serve --env-file .env2 --quorate-log-level debug --print-config',
-  );
-  command.addHelpText(
-    'after',
-    '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.',
-  );
-  command.action(async (options: Readonly<Record<string, unknown>>) => {
-    const { serve } = await import('./serve/serve.js');
-    const flags: Partial<Record<SettingKey, string>> = {};
-    for (const key of settingKeys) {
-      const value = options[attributeOf(settings[key].name)];
-      if (value !== undefined) flags[key] = typeof value === 'string' ? value : 'true';
-    }
-    const { envFile, printConfig, json, forceNewCluster } = options;
-    await serve(
-      io,
-      {
-        flags,
-        envFile: typeof envFile === 'string' ? envFile : undefined,
-        printConfig: printConfig === true,
-        json: json === true,
-        forceNewCluster: forceNewCluster === true,
-      },
-      loadServe,
-    );
-  });
-}
-
-/** Builds the CLI option for a setting, with its default in the help text. A boolean flag without a value means true. */
-function settingOption(setting: Setting<unknown>): Option {
-  const isBoolean = setting.kind.parse('true') === true;
-  const flag = `--${flagName(setting.name)} ${isBoolean ? '[boolean]' : '<value>'}`;
-  const unset = setting.default === undefined || setting.kind.format(setting.default) === '';
-  const remark =
-    setting.required !== 'no' ? ' (required)' : unset ? '' : ` (default: ${setting.kind.format(setting.default)})`;
-  return new Option(flag, `${setting.doc}${remark} [${setting.name}]`);
-}
-
-function attributeOf(name: string): string {
-  return flagName(name).replaceAll(/-(.)/g, (_, letter: string) => letter.toUpperCase());
 }
 
 function parsePort(value: string): string {
@@ -376,7 +314,7 @@ function addMember(member: Command, io: CliIo): void {
     'add',
     'Add a member as a learner. It need not run yet. A `quorate serve` that joins under this name replaces the learner and becomes a voter, also without --promote.',
   )
-    .argument('<name>', 'its SERVICE_RAFT_NODE_ID')
+    .argument('<name>', 'the --name with which it will start')
     .argument('<peer-address>', 'host:port of its Raft transport')
     .option('--client-address <host:port>', 'host:port of its HTTP interface')
     .option('--promote', 'promote it to a voter as soon as it has caught up')

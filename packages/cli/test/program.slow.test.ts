@@ -365,7 +365,7 @@ test('serve reports a wrong configuration with exit code 2, all of it, one line 
   assert.deepEqual([code, out], [2, '']);
   assert.match(
     err,
-    /^quorate: SERVER_ADDRESS \(flag --server-address\): the value is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
+    /^quorate: SERVER_ADDRESS \(flag --listen\): the value is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
   );
 });
 

@@ -54,21 +54,24 @@ export async function runEtcdCommand(
     io.err(advice);
     return EXIT.failed;
   }
-  for (const warning of [...chosen.warnings, ...plan.warnings]) io.err(`quorate-etcd: warning: ${warning}\n`);
-  const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
-  if (!plan.ok || errors.length > 0) {
+  const warnings = [...chosen.warnings, ...plan.warnings];
+  const refuse = (errors: readonly string[]): number => {
+    for (const warning of warnings) io.err(`quorate-etcd: warning: ${warning}\n`);
     for (const error of errors) io.err(`quorate-etcd: ${error}\n`);
     return EXIT.failed;
-  }
+  };
+  const errors = plan.ok ? await doubtful(plan.doubt) : plan.errors;
+  if (!plan.ok || errors.length > 0) return refuse(errors);
   const readSettings = (): ConfigResult => withSettingsFile(plan.config, files.read);
   const settings = readSettings();
-  for (const warning of settings.warnings) io.err(`quorate-etcd: warning: ${warning}\n`);
+  warnings.push(...settings.warnings);
+  if (!settings.ok) return refuse(settings.errors);
   try {
-    if (!settings.ok) throw new CliFailure(EXIT.failed, settings.errors.join('\nquorate-etcd: '));
     await runServer(settings.config, load, {
       read: readSettings,
       etcdOptions: plan.etcdOptions,
       files: files.paths,
+      warnings,
       onReady(log) {
         // Scripts and etcd's test framework wait for these words.
         log.info('ready to serve client requests');

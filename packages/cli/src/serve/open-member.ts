@@ -30,7 +30,7 @@ export function openWith(open: (options: OpenOptions) => Promise<Member>): OpenM
     return await open({
       ...options,
       ...(join && { join }),
-      peer: { ...peer, listen: await withHost(peer.listen) },
+      ...(peer.listen !== '' && { peer: { ...peer, listen: await withHost(peer.listen) } }),
       trace: traceToLog(log, options.trace),
     });
   };
@@ -54,6 +54,6 @@ function hasIpv6(): Promise<boolean> {
 function refuse(): Promise<JoinResult> {
   const reason =
     'the data directory is empty, SERVICE_RAFT_LEADER is false and SERVICE_RAFT_JOIN_ADDR names nobody: ' +
-    'set one of them to bootstrap or to join a cluster';
+    'set one of them to bootstrap or to join a cluster, or give --bootstrap or --join';
   return Promise.reject(new Error(reason));
 }

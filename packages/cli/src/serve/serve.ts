@@ -11,8 +11,10 @@ import {
   configJson,
   configTable,
   type EtcdOptions,
+  flagName,
   parseConfig,
   type SettingKey,
+  settings,
 } from '@quorate/server/config';
 import {
   accessOf,
@@ -65,19 +67,30 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   const { read: readFile, paths: files } = new SettingsFiles(envFile);
   const read = (): ConfigResult => parseConfig({ flags, env: io.env, envFile, readFile, memberIn: nameIn, isTerminal });
   const result = read();
-  for (const warning of result.warnings) io.err(`quorate: warning: ${warning}\n`);
-  if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.join('\nquorate: '));
+  const warnings = result.warnings.map(withFlags);
+  if (!result.ok || options.printConfig) for (const warning of warnings) io.err(`quorate: warning: ${warning}\n`);
+  if (!result.ok) throw new CliFailure(EXIT.usage, result.errors.map(withFlags).join('\nquorate: '));
   if (options.printConfig) {
     io.out(options.json ? configJson(result.entries) : configTable(result.entries));
     return;
   }
-  if (!options.forceNewCluster) await runServer(result.config, load, { read, files });
-  else {
-    io.err(
-      'quorate: warning: --force-new-cluster: all other members are removed for good; start without it next time\n',
-    );
-    await runServer(result.config, () => load().then(forcing), { read, files });
+  if (options.forceNewCluster)
+    warnings.push('--force-new-cluster: all other members are removed for good; start without it next time');
+  await runServer(result.config, options.forceNewCluster ? () => load().then(forcing) : load, {
+    read,
+    files,
+    warnings,
+  });
+}
+
+/** Adds the flag to each variable in a message, where nobody could guess one from the other. */
+function withFlags(message: string): string {
+  let result = message;
+  for (const { name, flag } of Object.values(settings)) {
+    const isPlain = flagName(name).endsWith(flag) || new RegExp(`--${flag}(?![\\w-])`).test(message);
+    if (!isPlain) result = result.replace(new RegExp(`\\b${name}(?= |$)(?! \\()`), `${name} (--${flag})`);
   }
+  return result;
 }
 
 /** Returns a copy of the modules in which openMember() sets `forceNewCluster`. That option removes all other members from the cluster. */
@@ -95,6 +108,8 @@ export interface ServeRunOptions {
   readonly read?: () => ConfigResult;
   /** The files from which the settings came. */
   readonly files?: Iterable<string>;
+  /** Warnings about the settings, which go into the log. */
+  readonly warnings?: readonly string[];
   /** Called once the member is ready to serve clients. */
   readonly onReady?: (log: Log) => void;
   /** Like `onReady`, but the callback receives the host:port that serves clients. */
@@ -113,6 +128,9 @@ export async function runServer(
   if (problem !== undefined) throw new CliFailure(EXIT.failed, problem);
   const log = serverLog(config);
   log.info({ files: [...(options.files ?? [])], ...protectionOf(config, options.etcdOptions) }, 'settings read');
+  // Every log level shows these warnings, because a misspelt setting may have left TLS or users off.
+  const always = log.child({ source: 'settings' }, { level: 'warn' });
+  for (const warning of options.warnings ?? []) always.warn(warning);
   const stop = new AbortController();
   const live = new LiveSettings(config, options.read ?? (() => ({ ok: true, config, entries: [], warnings: [] })), log);
   const endWatch = keepWatch(config, live, log);
@@ -122,8 +140,8 @@ export async function runServer(
   });
   try {
     const modules = { ...(await load()), log, live, signal: stop.signal, offersSample: options.offersSample === true };
-    const settings = { ...config, connectionsMax: connectionsFor(config, log) };
-    const run = (): Promise<Ending> => runMember(live.over(settings), modules, options);
+    const limited = { ...config, connectionsMax: connectionsFor(config, log) };
+    const run = (): Promise<Ending> => runMember(live.over(limited), modules, options);
     const { rejoin, raftStoreDir } = config;
     if (raftStoreDir !== undefined) completeSettingAside(raftStoreDir, log);
     let ending = await run().catch((error: Error): Ending => {

@@ -1,5 +1,5 @@
 /** Settings of how much history a cluster keeps. The leader's values count. */
-import { duration, integer } from './kinds.js';
+import { duration, size } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface HistoryConfig {
@@ -18,8 +18,8 @@ export const historySettings: { readonly [K in keyof HistoryConfig]: Setting<num
   ),
   historyBytesMax: setting(
     'QUORATE_HISTORY_MAX_BYTES',
-    integer('bytes', 0, 2 ** 40),
-    'memory for old revisions in bytes, beyond which the oldest are compacted; default: 64 MiB, or a quarter of the quota if that is less',
+    size(0, 2 ** 40),
+    'memory for old revisions, beyond which the oldest are compacted; default: 64 MiB, or a quarter of the quota if that is less',
     { option: 'historyBytesMax', etcd: 'ignored' },
   ),
 };

@@ -1,6 +1,7 @@
 /** Types of settings: how a value is parsed and printed, and which values are allowed. */
 import { formatAddress, parseAddress } from './address.js';
 import { formatDurationMs, parseDurationMs } from './duration.js';
+import { formatSize, parseSize } from './size.js';
 
 export interface Kind<T> {
   /** Allowed values, for help and errors. */
@@ -26,6 +27,18 @@ export function integer(unit: string, min: number, max: number): Kind<number> {
     parse(text) {
       const value = /^\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
       return value >= min && value <= max ? value : undefined;
+    },
+    format: String,
+  };
+}
+
+/** The type of a size setting. Parsed and printed values are in bytes. */
+export function size(minBytes: number, maxBytes: number): Kind<number> {
+  return {
+    allowed: `a size from ${formatSize(minBytes)} to ${formatSize(maxBytes)}, in bytes or with a unit such as KiB, MiB, GiB or GB`,
+    parse(text) {
+      const bytes = parseSize(text);
+      return bytes !== undefined && bytes >= minBytes && bytes <= maxBytes ? bytes : undefined;
     },
     format: String,
   };

@@ -2,7 +2,7 @@
  * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables,
  * env file, defaults. File access is injected, so tests need no real files.
  *
- * A message names the setting and its place, but never the text, because a slip can put a secret into any setting. Only readValue() sees
+ * A message names the setting and its place, but never the text, because a mistake can put a secret into any setting. Only readValue() sees
  * a text before it is known to be valid, and it returns fixed words.
  */
 
@@ -20,10 +20,10 @@ import {
   readingsOfVariable,
   withoutFileMarks,
 } from './readings.js';
+import { missingSettings } from './required.js';
 import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
-  flagName,
   JSON_BYTES_PER_BYTE_MAX,
   type Setting,
   type SettingKey,
@@ -97,6 +97,7 @@ interface Found {
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
+const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
 export function parseConfig(sources: ConfigSources): ConfigResult {
@@ -129,7 +130,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     });
   }
   // Report missing settings only if the env file had no errors, because a setting that seems missing may be on a malformed line.
-  if (isFileWhole) for (const key of settingKeys) requirePresence(key, values, errors);
+  if (isFileWhole) errors.push(...missingSettings(values));
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
   if (errors.length > 0) return { ok: false, errors, warnings };
@@ -418,7 +419,7 @@ function find(
   file: Files,
   isAsWritten: (text: string) => boolean = () => false,
 ): Found | undefined {
-  if (flag !== undefined) return { readings: [flag], origin: `flag --${flagName(name)}` };
+  if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
   if (file.overriding?.values.has(name) === true) return findIn(file.overriding, name);
   const text = sources.env[name] ?? '';
   const line = withoutFileMarks(text);
@@ -483,16 +484,6 @@ function readValue<T>(
   if (text === undefined) return { problem: 'invalid' };
   if (allowed.length > 1) return { problem: line === undefined ? 'wrapped' : 'commented' };
   return { value: kind.parse(text), ...(origin === 'environment' && text !== readings[0] && { problem: 'unwrapped' }) };
-}
-
-function requirePresence(key: SettingKey, values: Partial<Record<SettingKey, unknown>>, errors: string[]): void {
-  const { name, required, kind } = settings[key];
-  const isFounded = required === 'founder' && values.expect !== undefined;
-  const needed = required === 'always' || (required !== 'no' && values.debug !== true && !isFounded);
-  // Skip settings that are absent from `values`: they failed to parse and were already reported.
-  if (!needed || !(key in values) || values[key] !== undefined) return;
-  const unless = required === 'founder' ? ` unless ${settings.expect.name} is set` : '';
-  errors.push(`${name} is required${unless}: set it, or give --${flagName(name)}; allowed: ${kind.allowed}`);
 }
 
 /** Derives the settings that follow from others, such as the advertised addresses from the listen addresses. */
@@ -585,7 +576,7 @@ function checkFounding({ expect, raftLeader, raftJoinAddresses }: Partial<Config
   }
   if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {
     errors.push(
-      `QUORATE_EXPECT ${expect} needs the HTTP addresses of all ${expect} members in SERVICE_RAFT_JOIN_ADDR (a member may leave out its own), ` +
+      `QUORATE_EXPECT ${expect} needs the client addresses of all ${expect} members in SERVICE_RAFT_JOIN_ADDR (a member may leave out its own), ` +
         `and ${raftJoinAddresses.length} are there`,
     );
   }

@@ -3,15 +3,17 @@ import type { OpenOptions } from '@quorate/replica';
 import type { Kind } from './kinds.js';
 
 export interface Setting<T> {
-  /** Environment variable. The flag has the same name in lower case, with dashes. */
+  /** Environment variable. */
   readonly name: string;
+  /** Flag of `quorate serve`, without its dashes. By default, the variable in lower case with dashes, and without `QUORATE_`. @internal */
+  readonly flag: string;
   readonly kind: Kind<T>;
   /** The default value, if any. See also `required`. */
   readonly default: T | undefined;
   /**
    * When the user must provide this setting:
-   * - `raft`: required unless SERVICE_DEBUG is set.
-   * - `founder`: required unless SERVICE_DEBUG or QUORATE_EXPECT is set.
+   * - `raft`: required unless SERVICE_DEBUG is set. A member that runs alone needs no peer address either.
+   * - `founder`: required of a member with a peer address, unless QUORATE_EXPECT or SERVICE_RAFT_JOIN_ADDR is set.
    */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One-line description, shown in `--help` and in the documentation. */
@@ -36,5 +38,11 @@ type OptionOf<T> = {
 type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'kind' | 'doc' | 'option'>> & { readonly option?: OptionOf<T> };
 
 export function setting<T>(name: string, kind: Kind<T>, doc: string, extras: Extras<T> = {}): Setting<T> {
-  return { name, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
+  const flag = flagName(name).replace(/^quorate-/, '');
+  return { name, flag, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
+}
+
+/** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */
+export function flagName(name: string): string {
+  return name.toLowerCase().replaceAll('_', '-');
 }

@@ -7,12 +7,12 @@ import { type AuthConfig, authSettings } from './auth-settings.js';
 import { type AwsVariables, type BackupConfig, backupOptions, backupSettings } from './backup-settings.js';
 import { type CheckConfig, checkSettings } from './check-settings.js';
 import { type HistoryConfig, historySettings } from './history-settings.js';
-import { address, addressList, boolean, choice, duration, hostList, integer, originList, text } from './kinds.js';
+import { address, addressList, boolean, choice, duration, hostList, integer, originList, size, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 import { type TlsConfig, tlsSettings } from './tls-settings.js';
 import { type UiConfig, uiSettings } from './ui-settings.js';
 
-export type { Setting } from './setting.js';
+export { flagName, type Setting } from './setting.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -54,8 +54,8 @@ export interface Config
   readonly valueBytesMax: number;
   readonly keysMax: number;
   /**
-   * This field and the next four may be undefined only if SERVICE_DEBUG is on. In addition, `raftLeader` may be undefined if `expect` is
-   * set.
+   * This field and the next four may be undefined if SERVICE_DEBUG is on. In addition, `raftLeader` may be undefined if `expect` or join
+   * addresses are set, and a member that runs alone has neither `raftLeader` nor a peer address.
    */
   readonly raftLeader: boolean | undefined;
   readonly raftStoreDir: string | undefined;
@@ -107,10 +107,16 @@ const logLevels = choice<LogLevel>('trace', 'debug', 'info', 'warn', 'error', 'f
 export type SettingKey = Exclude<keyof Config, 'unexpanded' | 'awsVariables'>;
 
 export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[K]>> } = {
-  serverAddress: setting('SERVER_ADDRESS', address(0), 'host:port of the HTTP interface; port 0 takes a free one', {
-    required: 'always',
-    etcd: '--listen-client-urls',
-  }),
+  serverAddress: setting(
+    'SERVER_ADDRESS',
+    address(0),
+    'host:port for clients, both gRPC and HTTP; port 0 takes a free one',
+    {
+      flag: 'listen',
+      required: 'always',
+      etcd: '--listen-client-urls',
+    },
+  ),
   shutdownTimeoutMs: setting(
     'SERVER_SHUTDOWN_TIMEOUT',
     duration(0, HOUR_MS),
@@ -123,13 +129,13 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   }),
   keyBytesMax: setting(
     'SERVICE_KEY_MAX_LEN',
-    integer('bytes', 1, KEY_BYTES_CEILING),
+    size(1, KEY_BYTES_CEILING),
     'longest key in the key API (/key), in bytes',
     { default: 100, live: true, etcd: 'ignored' },
   ),
   valueBytesMax: setting(
     'SERVICE_VAL_MAX_LEN',
-    integer('bytes', 0, VALUE_BYTES_CEILING),
+    size(0, VALUE_BYTES_CEILING),
     'longest value in the key API, in bytes',
     { default: 200, live: true, etcd: 'ignored' },
   ),
@@ -142,41 +148,47 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   raftLeader: setting(
     'SERVICE_RAFT_LEADER',
     boolean,
-    'this member bootstraps the cluster if its data directory is empty and no member in SERVICE_RAFT_JOIN_ADDR belongs to one',
-    { required: 'founder', etcd: '--initial-cluster' },
+    'this member bootstraps a cluster by itself, if its data directory is empty and it finds none to join',
+    { flag: 'bootstrap', required: 'founder', etcd: '--initial-cluster' },
   ),
   raftStoreDir: setting(
     'SERVICE_RAFT_STORE_DIR',
     text('a directory, without quotes around it or control characters in it', FOLDER),
     'data directory, created if it is missing',
-    { required: 'raft', etcd: '--data-dir' },
+    { flag: 'data-dir', required: 'raft', etcd: '--data-dir' },
   ),
-  raftAddress: setting('SERVICE_RAFT_ADDR', address(1), 'host:port for the other members', {
-    required: 'raft',
-    etcd: '--listen-peer-urls',
-  }),
+  raftAddress: setting(
+    'SERVICE_RAFT_ADDR',
+    address(1),
+    'host:port for the other members; without it, the member runs alone',
+    {
+      flag: 'peer-listen',
+      required: 'raft',
+      etcd: '--listen-peer-urls',
+    },
+  ),
   raftNodeId: setting(
     'SERVICE_RAFT_NODE_ID',
     text('1 to 128 printable characters without spaces or commas, and without quotes around them', NAME),
     "the member's name",
-    { required: 'raft', etcd: '--name' },
+    { flag: 'name', required: 'raft', etcd: '--name' },
   ),
   raftJoinAddresses: setting(
     'SERVICE_RAFT_JOIN_ADDR',
     addressList,
-    'HTTP addresses of members to join, separated by commas; a member with data asks them only to find moved members and a second cluster',
-    { default: [], etcd: '--initial-cluster' },
+    'client addresses of the members, separated by commas; a member with an empty data directory joins their cluster',
+    { flag: 'join', default: [], etcd: '--initial-cluster' },
   ),
   expect: setting(
     'QUORATE_EXPECT',
     integer('members', 1, 9),
-    'number of members that bootstrap the cluster together; each has the same SERVICE_RAFT_JOIN_ADDR, which lists them all, and none needs SERVICE_RAFT_LEADER',
-    { etcd: '--initial-cluster' },
+    'number of members that bootstrap the cluster together; give each the same join addresses, which list them all',
+    { flag: 'bootstrap-expect', etcd: '--initial-cluster' },
   ),
   rejoin: setting(
     'QUORATE_REJOIN',
     boolean,
-    'a member that was removed for its absence, or with --rejoin, joins again when it starts; its old data is kept as <directory>.removed',
+    'a member that was removed for its absence, or by `member remove --rejoin`, joins again when it starts; its old data is kept as <directory>.removed',
     { default: false, etcd: 'ignored' },
   ),
   removeAbsentAfterMs: setting(
@@ -197,14 +209,14 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   advertiseAddress: setting(
     'QUORATE_ADVERTISE_ADDRESS',
     address(1),
-    'host:port at which others reach the HTTP interface; default: SERVER_ADDRESS',
-    { etcd: '--advertise-client-urls' },
+    'host:port at which others reach the client port; default: the address that it listens on',
+    { flag: 'advertise', etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(
     'QUORATE_RAFT_ADVERTISE_ADDRESS',
     address(1),
-    'host:port at which the other members reach this one; default: SERVICE_RAFT_ADDR',
-    { etcd: '--initial-advertise-peer-urls' },
+    'host:port at which the other members reach the peer port; default: the address that it listens on',
+    { flag: 'peer-advertise', etcd: '--initial-advertise-peer-urls' },
   ),
   heartbeatIntervalMs: setting(
     'QUORATE_HEARTBEAT_INTERVAL',
@@ -226,16 +238,15 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   snapshotLogBytesMin: setting(
     'QUORATE_SNAPSHOT_LOG_BYTES',
-    integer('bytes', 1, 1024 * 1024 * MEBIBYTE),
-    'bytes that the log must have before a snapshot is taken',
+    size(1, 1024 * 1024 * MEBIBYTE),
+    'size that the log must have before a snapshot is taken',
     { default: 32 * MEBIBYTE, option: 'snapshotLogBytesMin', etcd: '--snapshot-count' },
   ),
-  segmentBytes: setting(
-    'QUORATE_SEGMENT_BYTES',
-    integer('bytes', 64 * 1024, 1024 * MEBIBYTE),
-    'size of a log file, in bytes',
-    { default: 64 * MEBIBYTE, option: 'segmentBytes', etcd: 'ignored' },
-  ),
+  segmentBytes: setting('QUORATE_SEGMENT_BYTES', size(64 * 1024, 1024 * MEBIBYTE), 'size of a log file', {
+    default: 64 * MEBIBYTE,
+    option: 'segmentBytes',
+    etcd: 'ignored',
+  }),
   awaitDisk: setting(
     'QUORATE_AWAIT_DISK',
     choice('brief', 'never'),
@@ -250,10 +261,10 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   quotaBytes: setting(
     'QUORATE_QUOTA_BYTES',
-    integer('bytes', 1, 1024 * 1024 * MEBIBYTE),
-    'memory for keys, values and history in bytes, beyond which puts are refused; default: half of the memory of the machine or ' +
+    size(1, 1024 * 1024 * MEBIBYTE),
+    'memory for keys, values and history, such as 4GiB, beyond which puts are refused; default: half of the memory of the machine or ' +
       'container beyond 256 MiB, at most 2 GiB',
-    { option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
+    { flag: 'quota', option: 'quotaBytes', live: true, etcd: '--quota-backend-bytes' },
   ),
   txnOperationsMax: setting(
     'QUORATE_TXN_OPERATIONS_MAX',
@@ -269,8 +280,8 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   ),
   bodyBytesMax: setting(
     'QUORATE_HTTP_BODY_MAX_BYTES',
-    integer('bytes', 1024, 64 * MEBIBYTE),
-    "longest request body in bytes, except for etcd's API under /v3/; a longer one gets 413",
+    size(1024, 64 * MEBIBYTE),
+    "longest request body, except for etcd's API under /v3/; a longer one gets 413",
     { default: 1.5 * MEBIBYTE, live: true, etcd: 'ignored' },
   ),
   requestsMax: setting(
@@ -356,11 +367,6 @@ export function memberOptions(config: Config): Partial<OpenOptions> {
   const given = settingKeys.filter((key) => settings[key].option !== undefined && config[key] !== undefined);
   const backup = backupOptions(config);
   return { ...Object.fromEntries(given.map((key) => [settings[key].option, config[key]])), ...(backup && { backup }) };
-}
-
-/** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */
-export function flagName(name: string): string {
-  return name.toLowerCase().replaceAll('_', '-');
 }
 
 /** Environment variables used by other commands. The server does not warn about them as unknown settings. */

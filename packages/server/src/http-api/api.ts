@@ -46,6 +46,8 @@ export interface HttpApiOptions {
 
 const KEY_PATH = '/key';
 const SLASH = 0x2f;
+const RUNS_ALONE =
+  'this member runs alone, without a peer port: restart it with --peer-listen and --join before another member joins';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
 
@@ -73,6 +75,8 @@ export interface Newcomer {
 export class HttpApi implements RequestHandler {
   readonly health: HealthChecks = new HealthChecks();
   readonly admission: Admission;
+  /** Whether the member has no peer port, so that no other member could reach it. @internal */
+  runsAlone = false;
   readonly #options: HttpApiOptions;
   readonly #onFault: (error: unknown) => void;
   #member: Member | undefined;
@@ -261,6 +265,7 @@ export class HttpApi implements RequestHandler {
 
   /** A member that gives way to a second cluster adds nobody, because a cluster that grows stops giving way. */
   #refuseGrowth(): HttpResponse | undefined {
+    if (this.runsAlone) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
     const { misplaced } = this.health;
     if (misplaced === undefined) return undefined;
     return answers.jsonError(503, 'no-leader', `this member gives way to a second cluster: ${misplaced}`);

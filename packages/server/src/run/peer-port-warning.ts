@@ -10,7 +10,8 @@ export function warnIfPeerPortIsOpen(member: Member, config: Config, { members }
   const hasCertificates = members?.requiresCertificate === true && members.options.plain !== 'allowed';
   const hasToken =
     joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= SINCE.joinTokenProof;
-  if (config.debug || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
+  const hasPeerPort = !config.debug && config.raftAddress !== undefined;
+  if (!hasPeerPort || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
   const advice =
     'give the members certificates with a CA, or a join token that they must prove (docs/operating/security.md)';
   log.warn({ address: config.raftAddress, advice }, 'anybody who reaches the peer port can bypass authentication');

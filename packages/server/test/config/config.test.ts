@@ -230,9 +230,9 @@ test('missing settings are named with their flags, all at once', () => {
   const errors = refused({ file: '' });
   assert.deepEqual(
     errors.map((error) => error.split(' ')[0]),
-    ['SERVER_ADDRESS', 'SERVICE_RAFT_LEADER', 'SERVICE_RAFT_STORE_DIR', 'SERVICE_RAFT_ADDR', 'SERVICE_RAFT_NODE_ID'],
+    ['SERVER_ADDRESS', 'SERVICE_RAFT_STORE_DIR', 'SERVICE_RAFT_NODE_ID'],
   );
-  assert.match(errors[0] ?? '', /^SERVER_ADDRESS is required: set it, or give --server-address; allowed: host:port/);
+  assert.match(errors[0] ?? '', /^SERVER_ADDRESS is required: set it, or give --listen; allowed: host:port/);
 });
 
 test('SERVICE_DEBUG needs none of the settings of Raft', () => {
@@ -249,9 +249,9 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['shutdownTimeoutMs', '-1s', 'a duration'],
   ['requestTimeoutMs', '5 s', 'a duration'],
   ['requestTimeoutMs', '25h', 'to 1h'],
-  ['keyBytesMax', '0', 'a whole number of bytes from 1'],
-  ['keyBytesMax', '1e3', 'a whole number of bytes'],
-  ['valueBytesMax', '-1', 'a whole number of bytes from 0'],
+  ['keyBytesMax', '0', 'a size from 1 '],
+  ['keyBytesMax', '1e3', 'a size'],
+  ['valueBytesMax', '-1', 'a size from 0'],
   ['keysMax', 'many', 'a whole number of keys from 1'],
   ['raftLeader', 'yes', 'true or false'],
   ['raftNodeId', 'node 1', 'printable characters without spaces'],
@@ -265,8 +265,8 @@ const WRONG: readonly (readonly [SettingKey, string, string])[] = [
   ['logFormat', 'xml', 'json, text'],
   ['requestsMax', '0', 'a whole number of requests from 1'],
   ['origins', 'app.example.org', '* for all, or origins separated by commas'],
-  ['quotaBytes', '0', 'a whole number of bytes from 1'],
-  ['bodyBytesMax', '10', 'a whole number of bytes from 1024'],
+  ['quotaBytes', '0', 'a size from 1 '],
+  ['bodyBytesMax', '10', 'a size from 1KiB to 64MiB'],
 ];
 
 test('a wrong value names the variable, where it came from and what is allowed', () => {
@@ -284,7 +284,7 @@ test('all errors are reported together', () => {
   assert.equal(errors.length, 7);
   assert.match(
     errors[1] ?? '',
-    /^SERVICE_KEY_MAX_LEN \(\.env line 3\): the value is not allowed; allowed: a whole number of bytes/,
+    /^SERVICE_KEY_MAX_LEN \(\.env line 3\): the value is not allowed; allowed: a size from 1 to 64KiB/,
   );
 });
 
@@ -433,13 +433,13 @@ LAST.NAME-1=x=y`;
 
 test("members that bootstrap a cluster together need no designated bootstrap member, and each other's addresses", () => {
   const file = SEED_FILE.replace('SERVICE_RAFT_LEADER=false\n', '');
-  assert.match(refused({ file }).join(), /^SERVICE_RAFT_LEADER is required unless QUORATE_EXPECT is set: /);
+  assert.equal(accepted({ file }).raftLeader, undefined);
   const raftJoinAddresses = 'a:1,b:1,c:1';
   const config = accepted({ file, flags: { expect: '3', raftJoinAddresses } });
   assert.deepEqual([config.expect, config.raftLeader], [3, undefined]);
   assert.equal(accepted({ flags: { expect: '1' } }).expect, 1);
   const [missing] = refused({ file, flags: { expect: '3' } });
-  assert.match(missing ?? '', /^QUORATE_EXPECT 3 needs the HTTP addresses of all 3 members .* 1 are there$/);
+  assert.match(missing ?? '', /^QUORATE_EXPECT 3 needs the client addresses of all 3 members .* 1 are there$/);
   const [contradiction] = refused({ flags: { expect: '3', raftJoinAddresses, raftLeader: 'true' } });
   assert.match(contradiction ?? '', /set only one of the two$/);
   assert.match(refused({ flags: { expect: '10' } }).join(), /QUORATE_EXPECT .* from 1 to 9/);
@@ -627,4 +627,38 @@ test('a secret in the wrong place is refused and not shown', () => {
 test('a log level may be in capitals, and warn may be warning', () => {
   const levels = ['INFO', 'Warn', 'warning'].map((logLevel) => accepted({ flags: { logLevel } }).logLevel);
   assert.deepEqual(levels, ['info', 'warn', 'warn']);
+});
+
+test('a member runs alone only if no setting speaks of a cluster', () => {
+  const flags = { raftNodeId: 'a', raftStoreDir: 'a', serverAddress: 'localhost:8888' };
+  assert.equal(accepted({ file: '', flags }).raftAddress, undefined);
+  const hints = [{ raftLeader: 'true' }, { raftLeader: 'false' }, { expect: '1' }, { raftJoinAddresses: 'b:1' }];
+  for (const hint of hints)
+    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^SERVICE_RAFT_ADDR is required: /);
+  for (const hint of [{ raftAddress: 'a:1' }, { raftAdvertiseAddress: 'a:1' }])
+    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^SERVICE_RAFT_LEADER is required /);
+  const [wrong, ...others] = refused({ file: '', flags: { ...flags, raftAddress: 'a:1', raftJoinAddresses: 'b' } });
+  assert.deepEqual([wrong?.startsWith('SERVICE_RAFT_JOIN_ADDR (flag --join): '), others], [true, []]);
+});
+
+test('a size is a number of bytes, or has a unit', () => {
+  const sizes = {
+    4000000000: 4e9,
+    '4GiB': 4 * 2 ** 30,
+    '4Gi': 4 * 2 ** 30,
+    '4 gib': 4 * 2 ** 30,
+    '4GB': 4e9,
+    '1.5MiB': 1.5 * 2 ** 20,
+    '4.1MB': 4_100_000,
+    '64kB': 64_000,
+    '100B': 100,
+    '1TiB': 2 ** 40,
+  };
+  for (const [text, bytes] of Object.entries(sizes))
+    assert.equal(accepted({ env: { QUORATE_QUOTA_BYTES: text } }).quotaBytes, bytes, text);
+  for (const text of ['4G', '4m', '1.5', '1,5GiB', '-1GiB', '0GiB', '2TiB', 'GiB', '4GiBs', '1e9'])
+    assert.match(refused({ flags: { quotaBytes: text } }).join(), /allowed: a size from 1 to 1TiB, in bytes or/, text);
+  const flags = { historyBytesMax: '8MiB', segmentBytes: '1MiB', snapshotLogBytesMin: '2MiB', bodyBytesMax: '8MiB' };
+  const config = accepted({ flags: { ...flags, keyBytesMax: '1KiB', valueBytesMax: '1MiB' } });
+  assert.deepEqual([config.historyBytesMax, config.keyBytesMax], [8 * 2 ** 20, 1024]);
 });

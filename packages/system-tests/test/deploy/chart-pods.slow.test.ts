@@ -161,7 +161,7 @@ for (const mode of MODES) {
       await t.test('no pod needs a restart or warns of its settings', () => {
         const lines = installed.pods.cluster.members.flatMap((member) => member.logLines());
         assert.deepEqual(
-          lines.filter((line) => /^--- ended|^quorate: warning/.test(line)),
+          lines.filter((line) => /^--- ended|"source":"settings"/.test(line)),
           [],
         );
       });

@@ -30,6 +30,7 @@ type GivenOption =
 export interface OpenMemberOptions
   extends Omit<OpenOptions, 'join' | GivenOption>,
     Required<Pick<OpenOptions, GivenOption>> {
+  /** Both addresses are empty if the member runs alone, and must open no peer port. */
   readonly peer: PeerOptions & { readonly advertise: string };
   /** Whether a member with an empty data directory may create a cluster. If `join` is set, that callback decides instead. */
   readonly found: boolean;
@@ -64,8 +65,13 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
-export function mayBootstrapAlone({ raftLeader, expect }: Config): boolean {
-  return raftLeader === true || expect === 1;
+/** Whether the member has Raft and a data directory, but no peer port, like an embedded store. */
+export function runsAlone({ debug, raftAddress }: Config): boolean {
+  return !debug && raftAddress === undefined;
+}
+
+export function mayBootstrapAlone(config: Config): boolean {
+  return config.raftLeader === true || config.expect === 1 || runsAlone(config);
 }
 
 export async function openMember(
@@ -84,8 +90,8 @@ export async function openMember(
     log.warn('SERVICE_DEBUG: running without Raft; all data is lost when this process ends');
     return modules.openStandalone({ name: config.raftNodeId ?? 'debug', clientAddress, onFault });
   }
-  const { raftStoreDir, raftNodeId, raftAddress, raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
-  if (raftStoreDir === undefined || raftNodeId === undefined || raftAddress === undefined) {
+  const { raftStoreDir, raftNodeId, raftAddress = '', raftAdvertiseAddress, raftJoinAddresses: addresses } = config;
+  if (raftStoreDir === undefined || raftNodeId === undefined) {
     throw new Error('a configuration without Raft needs SERVICE_DEBUG');
   }
   const { expect, raftTimeoutMs: timeoutMs, joinToken: token } = config;
@@ -100,7 +106,7 @@ export async function openMember(
     return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
-  return modules.openMember({
+  const member = await modules.openMember({
     ...options,
     dir: raftStoreDir,
     name: raftNodeId,
@@ -129,4 +135,16 @@ export async function openMember(
     signal,
     place: { ...(config.quotaBytes !== undefined && { quotaBytes: config.quotaBytes }), ...etcdOptions?.member },
   });
+  if (runsAlone(config)) await requireSoleMember(member);
+  return member;
+}
+
+/** A member of a larger cluster that has no peer port would wait for a leader for ever. */
+async function requireSoleMember(member: Member): Promise<void> {
+  const { length } = member.cluster.status().members;
+  if (length <= 1) return;
+  await member.close();
+  throw new Error(
+    `the data directory belongs to a cluster of ${length} members: give --peer-listen and --join (SERVICE_RAFT_ADDR and SERVICE_RAFT_JOIN_ADDR)`,
+  );
 }

@@ -166,10 +166,9 @@ function MemberPanel({ overview, member }: { readonly overview: Overview; readon
 function Adding(): VNode {
   const addresses = latest.value?.members.map(({ clientAddress }) => clientAddress).filter(Boolean) ?? [];
   const command = [
-    'SERVICE_RAFT_NODE_ID=NAME SERVICE_RAFT_STORE_DIR=DIRECTORY',
-    'SERVER_ADDRESS=HOST:8888 SERVICE_RAFT_ADDR=HOST:21001',
-    `SERVICE_RAFT_JOIN_ADDR=${shellWord(addresses.join(','))}`,
-    'quorate serve',
+    'quorate serve --name NAME --data-dir DIRECTORY',
+    '--listen HOST:8888 --peer-listen HOST:21001',
+    `--join ${shellWord(addresses.join(','))}`,
   ];
   return (
     <Dialog title="Add a member" wide onClose={() => setParams({ add: undefined }, { replace: true })}>

@@ -1,0 +1,91 @@
+/** Defines `quorate serve`, which has a flag for each setting. */
+import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
+import { type Command, Option } from 'commander';
+import { envFileOption, onlyOnce } from '../common/env-file-option.js';
+import type { CliIo } from '../common/io.js';
+import { examples } from '../connection/client-command.js';
+import type { ServeModules } from './serve.js';
+
+/** The settings that the help shows first, with the word for each one's value. */
+const COMMON: ReadonlyMap<SettingKey, string> = new Map([
+  ['raftNodeId', '<name>'],
+  ['raftStoreDir', '<directory>'],
+  ['serverAddress', '<host:port>'],
+  ['raftAddress', '<host:port>'],
+  ['raftJoinAddresses', '<addresses>'],
+  ['expect', '<count>'],
+  ['raftLeader', '[boolean]'],
+  ['advertiseAddress', '<host:port>'],
+  ['raftAdvertiseAddress', '<host:port>'],
+  ['quotaBytes', '<size>'],
+  ['tlsDir', '<directory>'],
+  ['backupUrl', '<url>'],
+  ['logLevel', '<level>'],
+]);
+
+export function addServe(program: Command, io: CliIo, loadServe: () => Promise<ServeModules>): void {
+  const command = program.command('serve').description('Run a member.');
+  const options = new Map(settingKeys.map((key) => [key, settingOption(key)]));
+  const addSettings = (isCommon: boolean): void => {
+    const keys = isCommon ? [...COMMON.keys()] : settingKeys.filter((key) => !COMMON.has(key));
+    for (const option of keys.flatMap((key) => options.get(key) ?? [])) command.addOption(option);
+  };
+  command.optionsGroup('Common options:');
+  addSettings(true);
+  command
+    .addOption(envFileOption('read settings from this file (default: .env in the working directory, if it exists)'))
+    .option('--print-config', 'print each setting with its source, and exit')
+    .optionsGroup('Other options:')
+    .option('--json', 'with --print-config: as JSON')
+    .option(
+      '--force-new-cluster',
+      'continue as the only member, with all data, after most of the others were lost for good (docs/operating/emergencies/lost-majority.md)',
+    );
+  addSettings(false);
+  command.helpOption('-h, --help', 'print this help');
+  examples(
+    command,
+    'quorate serve --name a --data-dir ./a --listen localhost:8888',
+    'quorate serve --name a --data-dir ./a --listen a:8888 --peer-listen a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888',
+    'quorate serve --env-file node1.env --log-level debug --print-config',
+  );
+  command.addHelpText(
+    'after',
+    '\nThe first example runs a single member, and the second one of three.' +
+      '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.' +
+      "\nA variable's name in lower case with dashes is a flag too, such as --server-address.",
+  );
+  command.action(async (given: Readonly<Record<string, unknown>>) => {
+    const { serve } = await import('./serve.js');
+    const flags: Partial<Record<SettingKey, string>> = {};
+    for (const [key, option] of options) {
+      const value = given[option.attributeName()];
+      if (value !== undefined) flags[key] = typeof value === 'string' ? value : 'true';
+    }
+    const { envFile, printConfig, json, forceNewCluster } = given;
+    await serve(
+      io,
+      {
+        flags,
+        envFile: typeof envFile === 'string' ? envFile : undefined,
+        printConfig: printConfig === true,
+        json: json === true,
+        forceNewCluster: forceNewCluster === true,
+      },
+      loadServe,
+    );
+  });
+}
+
+/** Builds the option for a setting, with its default in the help text. A boolean flag without a value means true. */
+function settingOption(key: SettingKey): Option {
+  const setting: Setting<unknown> = settings[key];
+  const { name, flag, kind, doc } = setting;
+  const value = COMMON.get(key) ?? (kind.parse('true') === true ? '[boolean]' : '<value>');
+  const unset = setting.default === undefined ? '' : kind.format(setting.default);
+  const remark = unset === '' ? '' : ` (default: ${unset})`;
+  const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${name}]`);
+  // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
+  if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
+  return key === 'settingsFile' ? onlyOnce(option) : option;
+}

@@ -1,0 +1,96 @@
+/** Starts real members with the plain flags, and checks that each variable's name is still a flag. */
+import assert from 'node:assert/strict';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { flagName, settingKeys, settings } from '@quorate/server/config';
+import { waitUntil } from '@quorate/testkit';
+import { freePorts } from '@quorate/testkit';
+
+const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs/', import.meta.url));
+const BIN = path.join(PROGRAMS, 'quorate.js');
+
+function workplace(t: TestContext) {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-flags-'));
+  const stops: (() => Promise<unknown>)[] = [];
+  t.after(async () => {
+    await Promise.all(stops.map((stop) => stop()));
+    rmSync(cwd, { recursive: true, force: true });
+  });
+  const run = (line: string) =>
+    spawnSync(process.execPath, [BIN, ...line.split(' ')], { cwd, encoding: 'utf8', timeout: 60_000 });
+  const start = (line: string, bin = BIN, env = {}) => {
+    const child = spawn(process.execPath, [bin, ...line.split(' ')], { cwd, env: { ...process.env, ...env } });
+    const closed = once(child, 'close');
+    let log = '';
+    child.stderr.on('data', (chunk) => (log += chunk));
+    const stop = () => (child.kill(), closed);
+    stops.push(stop);
+    const logged = (text: string) => waitUntil(() => log.includes(text), text, { timeoutMs: 60_000 });
+    return { stop, logged, ready: () => logged('"msg":"ready"'), lines: () => log.trim().split('\n') };
+  };
+  return { run, start };
+}
+
+test('three flags run a single member, which grows into a cluster', async (t) => {
+  const { run, start } = workplace(t);
+  const [a, b, peerA, peerB] = (await freePorts(4)).map((port) => `127.0.0.1:${port}`);
+  const alone = `serve --name a --data-dir a --listen ${a}`;
+  const joining = `serve --name b --data-dir b --listen ${b} --peer-listen ${peerB} --join ${a}`;
+  const single = start(alone);
+  await single.ready();
+  assert.equal(run(`put colour blue -e ${a}`).status, 0);
+  assert.match(run(joining).stderr, /runs alone, without a peer port: restart it with --peer-listen/);
+  await single.stop();
+
+  const members = [start(`${alone} --peer-listen ${peerA} --join ${a},${b}`), start(joining)];
+  await Promise.all(members.map((member) => member.ready()));
+  assert.equal(run(`get colour -e ${b}`).stdout, 'blue\n');
+  await Promise.all(members.map((member) => member.stop()));
+
+  const forgotten = run(alone);
+  assert.equal(forgotten.status, 1);
+  assert.match(forgotten.stderr, /belongs to a cluster of 2 members: give --peer-listen/);
+});
+
+test("a variable's name is a flag for the same setting as the plain flag", (t) => {
+  const { run } = workplace(t);
+  const errorsWith = (flagOf: (key: (typeof settingKeys)[number]) => string) =>
+    run(`serve ${settingKeys.map((key) => `--${flagOf(key)}=\u0001`).join(' ')}`).stderr;
+  const plain = errorsWith((key) => settings[key].flag);
+  assert.match(plain, /SERVER_ADDRESS \(flag --listen\): the value is not allowed/);
+  assert.match(plain, /QUORATE_LOG_LEVEL \(flag --log-level\): the value is not allowed/);
+  assert.equal(
+    errorsWith((key) => flagName(settings[key].name)),
+    plain,
+  );
+});
+
+test('the help begins with the common flags, and an error names the flag beside the variable', (t) => {
+  const { run } = workplace(t);
+  const flags = [...run('serve --help').stdout.matchAll(/^ {2}(--[\w-]+)/gm)].map(([, flag]) => flag);
+  assert.deepEqual(flags.slice(0, 5), ['--name', '--data-dir', '--listen', '--peer-listen', '--join']);
+  const { stderr } = run('serve --name a --data-dir a --listen a:1 --join b:1');
+  assert.match(stderr, /^quorate: SERVICE_RAFT_ADDR \(--peer-listen\) is required/m);
+});
+
+test('warnings about settings are lines of the JSON log, at every level', async (t) => {
+  const { start } = workplace(t);
+  const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
+  const urls = `--listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer}`;
+  const etcd = start(`${urls} --enable-pprof`, path.join(PROGRAMS, 'quorate-etcd.js'));
+  const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, { QUORATE_QUOTA: '1' });
+  for (const [member, text] of [
+    [etcd, '--enable-pprof'],
+    [own, 'QUORATE_QUOTA is not a setting'],
+  ] as const) {
+    await member.logged(text);
+    await member.stop();
+    const lines = member.lines().map((line) => JSON.parse(line) as { level: string; msg: string });
+    assert.equal(lines.find(({ msg }) => msg.includes(text))?.level, 'warn');
+  }
+});
