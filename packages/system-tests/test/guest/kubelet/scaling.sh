@@ -13,7 +13,7 @@ scale() {
 is_installed || install_release
 
 ## From three members to five
-manual 'Scaling and failures' 0
+manual 'Scaling' 0
 settles_at 5
 writer_is_exact
 
