@@ -2,7 +2,7 @@
  * Reads the scripts of `make test-guest` and `make test-kubelet`. In a script,
  * - a line `## TITLE` begins a step, which gets a new machine if its title begins with "A new machine";
  * - the text before the first step, and the suite's common scripts, run before each step;
- * - a line `manual 'HEADING' STEP` stands for those commands of the suite's page.
+ * - a line `manual 'HEADING' STEP` stands for those commands of the suite's page, or of a page named after STEP.
  */
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -42,9 +42,11 @@ export function stepsOf(suite: Suite, part: string, page: Page = new Page(suite.
   const [preamble, ...steps] = [...suite.common, part]
     .map((name) => readFileSync(path.join(SCRIPTS, suite.folder, `${name}.sh`), 'utf8'))
     .join('')
-    .replace(/^ *manual '(.+)' (\d)$/gm, (_, heading: string, step: string) =>
+    .replace(/^ *manual '(.+)' (\d)(?: (\S+))?$/gm, (_, heading: string, step: string, other?: string) =>
       // `bash -e` overlooks a failure on the left of `&&`, so each line gets a check of its own.
-      page.commands(heading, Number(step)).replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
+      (other === undefined ? page : new Page(other))
+        .commands(heading, Number(step))
+        .replace(/&&.*[^\\\n]\n/g, '$&test $? = 0\n'),
     )
     .split(/^## /m);
   return steps.map((text) => ({ title: text.slice(0, text.indexOf('\n')), script: `${preamble}# ${text}` }));

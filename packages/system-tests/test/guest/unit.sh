@@ -162,8 +162,8 @@ systemctl daemon-reload
 systemctl start quorate
 put old
 use_program dist
-manual 'Replace a unit with DynamicUser' 1
-manual 'Replace a unit with DynamicUser' 3
+manual 'Replace a unit with DynamicUser' 1 upgrade-notes
+manual 'Replace a unit with DynamicUser' 3 upgrade-notes
 has old
 prints '^quorate directory$' stat --format '%U %F' /var/lib/quorate
 never_restarted
@@ -175,12 +175,12 @@ systemctl daemon-reload
 systemctl start quorate
 put disk
 use_program dist
-manual 'Replace a unit with DynamicUser' 1
+manual 'Replace a unit with DynamicUser' 1 upgrade-notes
 cp deploy/systemd/quorate.service /etc/systemd/system/
 systemctl daemon-reload
 prints 'Assertion failed' fails systemctl start quorate
-manual 'Replace a unit with DynamicUser' 2
-manual 'Replace a unit with DynamicUser' 3
+manual 'Replace a unit with DynamicUser' 2 upgrade-notes
+manual 'Replace a unit with DynamicUser' 3 upgrade-notes
 has disk
 prints '^/dev/vdb$' findmnt --noheadings --output SOURCE --target /var/lib/quorate/member
 never_restarted
