@@ -213,7 +213,7 @@ export function testContract(kind: StoreKind): void {
       await assert.rejects(store.kv.merge('app/u/user', [] as never), { kind: 'invalid', message: /the patch/ });
       await assert.rejects(store.kv.merge('app/u/user', { id: 1n }), {
         kind: 'invalid',
-        message: /patch cannot be JSON/,
+        message: /patch cannot be serialized as JSON/,
       });
       assert.equal((await store.kv.get('app/u/log'))?.value.toString(), 'abc');
     });

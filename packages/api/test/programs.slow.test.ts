@@ -58,7 +58,7 @@ for (const kind of STORES.filter(({ name }) => !/etcd$|browser/.test(name))) {
       await store.kv.put('app/config/app', '{"theme":5}');
       await assert.rejects(settings.get(), {
         kind: 'invalid',
-        message: /^app\/config\/app has a value that does not fit: theme/,
+        message: /^app\/config\/app has a value that is invalid: theme/,
       });
     });
 

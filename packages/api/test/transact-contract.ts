@@ -150,7 +150,10 @@ export function testTransactions(opened: () => Opened): void {
     for (const mistake of mistakes) {
       await count.put(0);
       const call = store.transact((tx) => mistake(tx).then(() => tx.put(copy, '')));
-      await assert.rejects(call, { kind: 'invalid', message: /app\/again\/a outside the transaction.*writes stay/ });
+      await assert.rejects(call, {
+        kind: 'invalid',
+        message: /app\/again\/a outside the transaction.*not rolled back/,
+      });
       assert.equal(texts(await store.kv.getMany([key, copy])), '3-');
     }
   });
@@ -272,7 +275,7 @@ export function testTransactions(opened: () => Opened): void {
       [/written during its tx.update/, (tx) => tx.update(misused, () => String(tx.delete(misused) as unknown))],
       [/too large/, (tx) => tx.put('app/large', new Uint8Array(1_700_000))],
       [/too large.*16401 writes/, (tx) => Array.from({ length: 16_400 }, (_, at) => tx.delete(`app/${at}`))],
-      [/caller has ended/, () => new Promise(() => stop.abort())],
+      [/caller aborted/, () => new Promise(() => stop.abort())],
     ];
     for (const [message, misuse] of misuses) {
       const work = (tx: Tx): unknown => {

@@ -22,7 +22,7 @@ const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 /** The messages of a lost lease's abort reason. */
 const LOSSES = {
-  expired: 'the lease has not been renewed for its whole time to live',
+  expired: 'the lease was not renewed within its time to live',
   missing: 'etcdserver: requested lease not found',
 } as const;
 

@@ -12,7 +12,7 @@ import { conditionsOf } from './conditions.js';
 export const operationsOf: Check<readonly Operation[]> = checks.listOf((name, value) => {
   const operation = messageCopied(name, value, RequestOp);
   const isAny = Object.values(operation).some((request) => request !== undefined);
-  if (!isAny) throw invalidRequest(`${name} is no operation; make it with \`op\``);
+  if (!isAny) throw invalidRequest(`${name} is not an operation; make it with \`op\``);
   return operation;
 }, 'a list of operations, each made with `op`');
 

@@ -148,5 +148,5 @@ export class Renewals {
 }
 
 function unanswered(): ClientError {
-  return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not answer the renewal');
+  return new ClientError(GRPC_CODES.UNAVAILABLE, 'unknown', 'the server did not respond to the renewal');
 }

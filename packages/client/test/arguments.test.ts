@@ -224,7 +224,7 @@ describe('arguments', () => {
     const kv = client.kv as unknown as Loose;
     await refused(() => kv['put']?.('a', 'b', { leese: 5n }), /^put has no option 'leese'; did you mean lease\?$/);
     for (const put of [kv['put'], kv['create'], op.put as unknown as Loose['put']]) {
-      await refused(() => put?.call(kv, 'a', 'b', { lease: 5n, ttlMs: 5 }), /^a put has either ttlMs, or a lease$/);
+      await refused(() => put?.call(kv, 'a', 'b', { lease: 5n, ttlMs: 5 }), /^a put takes ttlMs or a lease, not both$/);
     }
     await refused(() => kv['put']?.('a', 'b', { ttl: 5n }), /^put has no option 'ttl'; there are deadlineMs, signal/);
     await refused(() => kv['get']?.('a', { consistency: 'serialisable' }), /did you mean serializable\?$/);
@@ -263,7 +263,7 @@ describe('arguments', () => {
       () => txn['do']?.([op.get('a')]),
       /^operations\[0\] is \[Array\]; allowed: one etcdserverpb.RequestOp/,
     );
-    await refused(() => txn['do']?.(Promise.resolve()), /^operations\[0\] is no operation; make it with `op`/);
+    await refused(() => txn['do']?.(Promise.resolve()), /^operations\[0\] is not an operation; make it with `op`/);
     await refused(() => txn['do']?.({ requestPut: { key: 'a' } }), /^operations\[0\].requestPut.key is 'a'/);
     await refused(() => txn['otherwise']?.(undefined), /^operations\[0\] is missing/);
     await refused(() => txn['when']?.({}), /^conditions\[0\] has no key; make it with `when`/);

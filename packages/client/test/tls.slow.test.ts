@@ -66,7 +66,7 @@ test('errors of certificates say what to do', async (t) => {
   execFileSync('openssl', [...request, ...signer, '-out', forServers], { stdio: 'pipe' });
   const rows: readonly (readonly [string, TlsOptions, RegExp])[] = [
     [`https://${address}`, { caFile: ca.caFile }, /it may need a certificate/],
-    [`https://${address}`, { caFile: other.caFile, certFile, keyFile }, /of an unknown CA \(tls.caFile\)/],
+    [`https://${address}`, { caFile: other.caFile, certFile, keyFile }, /signed by an unknown CA \(tls.caFile\)/],
     [address, {}, /if the server uses TLS, the endpoint begins with https/],
     [
       address,
@@ -102,7 +102,7 @@ test('an endpoint that begins with https:// gets advice on its balancer or proxy
   });
   for (const [server, expected] of [
     [balancer, /during the TLS handshake; if it is a load balancer/],
-    [proxy, /a proxy must pass TCP or gRPC on/],
+    [proxy, /a proxy must forward TCP or gRPC/],
   ] as const) {
     await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
     t.after(() => server.close());
@@ -124,7 +124,7 @@ test('an intermediate alone is a CA for its own servers, and not for those of a 
     t.after(() => client.close());
     assert.equal(await client.kv.get('a'), undefined);
   }
-  await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /of an unknown CA/);
+  await assert.rejects(dial(endpoint, { caFile: sister.caFile }), /signed by an unknown CA/);
 });
 
 test('revocation lists are checked up to the root when the CAs include an intermediate', async (t) => {

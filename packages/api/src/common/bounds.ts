@@ -44,7 +44,7 @@ export function bounded<Result>(
   if (deadlineMs === Infinity && signal === undefined) return work();
   const late = (known: Outcome): StoreError => new Failure('timeout', known, `no response within ${deadlineMs} ms`);
   const ended = (known: Outcome): StoreError =>
-    new Failure('cancelled', known, 'the caller has ended this call', { cause: signal?.reason });
+    new Failure('cancelled', known, 'the caller aborted this call', { cause: signal?.reason });
   if (signal?.aborted === true) return Promise.reject(ended('rejected'));
   if (deadlineMs <= 0) return Promise.reject(late('rejected'));
   return new Promise((resolve, reject) => {

@@ -159,5 +159,5 @@ export function withDetail(error: StoreError, detail: string): StoreError {
 /** Returns the error of a step that follows a write. The step's own error would say that nothing was written. */
 export function afterWrite(written: string, cause: unknown): StoreError {
   const code = cause instanceof StoreError ? cause.code : 'outcome-unknown';
-  return new StoreError(code, 'unknown', `${written}, but the next step has failed: ${messageOf(cause)}`, { cause });
+  return new StoreError(code, 'unknown', `${written}, but the next step failed: ${messageOf(cause)}`, { cause });
 }

@@ -34,8 +34,8 @@ export function jsonOf(name: string, value: unknown): string {
   try {
     json = JSON.stringify(value, refuseLoss);
   } catch (error) {
-    throw invalid(`${name} cannot be JSON: ${messageOf(error)}`, error);
+    throw invalid(`${name} cannot be serialized as JSON: ${messageOf(error)}`, error);
   }
-  if (json === undefined) throw invalid(`${name} is ${typeof value}, which JSON does not have`);
+  if (json === undefined) throw invalid(`${name} is ${typeof value}, which JSON cannot represent`);
   return json;
 }

@@ -53,7 +53,7 @@ export function onAbort(signal: AbortSignal | undefined, listener: () => void): 
 
 /** Creates the error for a call that was aborted before anything was written. */
 export function cancelled(signal: AbortSignal): StoreError {
-  return new StoreError('cancelled', 'rejected', 'the caller has ended this call', { cause: signal.reason });
+  return new StoreError('cancelled', 'rejected', 'the caller aborted this call', { cause: signal.reason });
 }
 
 const CHECK = Symbol('check');

@@ -27,7 +27,7 @@ export function certificatesIn(file: TlsFile): readonly [X509Certificate, ...X50
   const text = file.content.toString('latin1');
   const blocks = text.match(CERTIFICATE) ?? [];
   if (blocks.length !== text.split('-----BEGIN CERTIFICATE-----').length - 1) {
-    throw unusable(file, 'a certificate in it is cut off');
+    throw unusable(file, 'a certificate in it is truncated');
   }
   const [first, ...others] = blocks.map((block) => {
     try {
@@ -50,7 +50,7 @@ export function privateKeyIn(file: TlsFile, passphrase?: string): KeyObject {
       const advice = `the key has a passphrase: remove it with "openssl pkey -in ${file.name} -out NEW.key"`;
       throw unusable(file, passphrase === undefined ? advice : 'the passphrase is wrong', cause);
     }
-    if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'the key is cut off or damaged', cause);
+    if (text.includes('PRIVATE KEY-----')) throw unusable(file, 'the key is truncated or damaged', cause);
     if (text.includes('CERTIFICATE-----')) throw unusable(file, 'it holds a certificate in place of a key', cause);
     throw unusable(file, otherEncoding(text, 'pkey') ?? 'it holds no private key in PEM', cause);
   }

@@ -45,7 +45,11 @@ export async function admitted<Result>(
   const waiters = all.get(name) ?? { line: new Line(name), servedMs: clock.nowMs() };
   const { line } = waiters;
   if (!line.mayJoin(limitMs - spentMs))
-    throw new StoreError('conflict', 'rejected', `${name}: more callers wait than can get it within ${limitMs} ms`);
+    throw new StoreError(
+      'conflict',
+      'rejected',
+      `${name}: too many callers are waiting to acquire it within ${limitMs} ms`,
+    );
   WAITERS.set(store, all.set(name, waiters));
   line.callers.add(wait);
   try {

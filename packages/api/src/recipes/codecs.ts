@@ -65,7 +65,7 @@ export function asJson<Type>(): Codec<Type, Type> {
  */
 export function checkedBy<Input, Output>(schema: Schema<Input, Output>): Codec<Input, Output> {
   if (typeof (schema as Partial<Schema> | null)?.['~standard']?.validate !== 'function') {
-    throw new StoreError('invalid', 'invalid', 'schema is not one of Standard Schema, such as z.object({ … }) of Zod');
+    throw new StoreError('invalid', 'invalid', 'schema is not a Standard Schema, such as z.object({ … }) of Zod');
   }
   const check = async (value: unknown): Promise<Output> => {
     const result = await schema['~standard'].validate(value);
@@ -138,7 +138,7 @@ function parsed(bytes: Uint8Array): unknown {
   try {
     return JSON.parse(textOf(bytes));
   } catch (error) {
-    throw invalid('the stored value is no JSON', error);
+    throw invalid('the stored value is not JSON', error);
   }
 }
 

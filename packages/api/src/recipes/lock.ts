@@ -37,6 +37,6 @@ export async function during<Result>(place: WaitQueuePlace, work: LockedWork<Res
   }
   cause ??= place.deletion;
   if (cause === undefined) return result;
-  const message = `${place.name} was lost while the work went on; others may have worked at the same time`;
+  const message = `${place.name} was lost while its callback was running; another holder may have run at the same time`;
   throw new StoreError('lock-lost', 'rejected', message, { cause });
 }

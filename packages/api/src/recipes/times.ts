@@ -17,7 +17,7 @@ export function timesOf(pattern: string, timeZone: string): Cron {
   } catch (error) {
     throw invalid(`the schedule "${pattern}": ${messageOf(error)}`, error);
   }
-  throw invalid(`the schedule "${pattern}" has no time that is still to come`);
+  throw invalid(`the schedule "${pattern}" has no future run`);
 }
 
 /**
@@ -31,7 +31,7 @@ export function storedTimesAfter(
 ): readonly (number | undefined)[] | string {
   const years = pattern.trim().split(/\s+/)[6] ?? '';
   if (pattern.length >= TEXT_CHARS_MAX || years.length > YEAR_CHARS_MAX)
-    return 'the pattern is too long to work out its next time';
+    return 'the pattern is too long to compute its next run';
   try {
     const times = new Cron(pattern, { timezone: timeZone });
     const isDate = times.getOnce() !== null;

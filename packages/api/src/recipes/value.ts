@@ -214,7 +214,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
   ): Promise<Changed<Output>> {
     const old = await this.#read(found);
     if (old === undefined) {
-      const advice = 'put a first value, or pass { initial } where you make the value';
+      const advice = 'put a first value, or pass { initial } where you define the value';
       throw new StoreError('invalid', 'invalid', `${textOf(this.#key)} does not exist: ${advice}`);
     }
     // The callback may mutate its argument, and the check needs the old value.
@@ -233,7 +233,7 @@ export class Value<Input, Output = Input, Absent = undefined> {
     } catch (error) {
       if (!(error instanceof StoreError)) throw error;
       const what = found === undefined ? 'an initial value' : 'a value';
-      const message = `${textOf(this.#key)} has ${what} that does not fit: ${error.message}`;
+      const message = `${textOf(this.#key)} has ${what} that is invalid: ${error.message}`;
       throw new StoreError('invalid', 'invalid', message, { cause: error });
     }
   }

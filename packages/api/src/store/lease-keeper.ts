@@ -23,7 +23,7 @@ const COUNTED = 0.99;
 
 /** The reasons for which a lease is lost, with their messages. */
 const LOSSES = {
-  expired: 'the lease was not renewed for its whole time',
+  expired: 'the lease was not renewed within its time to live',
   missing: 'the store no longer has the lease',
 } as const;
 

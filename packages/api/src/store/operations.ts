@@ -216,7 +216,7 @@ export function hasLifetime({ lease, keepLease, ttlMs }: PutSettings): boolean {
 
 export function checkLifetime({ lease, keepLease, ttlMs }: PutSettings): void {
   if (ttlMs !== undefined && (lease !== undefined || keepLease === true)) {
-    throw invalid('a put has either ttlMs, or a lease');
+    throw invalid('a put takes ttlMs or a lease, not both');
   }
 }
 
@@ -243,5 +243,5 @@ function patchOf(patch: unknown): string {
   const isObject = typeof patch === 'object' && !ArrayBuffer.isView(patch);
   const json = isObject ? jsonOf('the patch', patch) : patch;
   if (typeof json === 'string' && json.trimStart().startsWith('{')) return json;
-  throw checks.wrong('the patch', patch, 'an object with the members to change, or its JSON');
+  throw checks.wrong('the patch', patch, 'an object with the properties to change, or its JSON');
 }

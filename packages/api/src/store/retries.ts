@@ -69,7 +69,7 @@ export function decide(failure: CallFailure, call: CallFacts): Decision {
 export function inDoubtIf(write: NumberedWrite | undefined, failure: CallFailure): CallFailure {
   if (write?.isInDoubt !== true) return failure;
   if (failure.stage !== 'answered') return { ...failure, stage: 'sent' };
-  const message = `a response was lost, and the repeated write was refused: ${failure.message}`;
+  const message = `a response was lost, and the retry of the write was refused: ${failure.message}`;
   return { grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent' };
 }
 

@@ -111,7 +111,7 @@ export class StoreWatch implements AsyncIterable<WatchEvent>, AsyncDisposable {
   #iterate<Item>(itemsOf: (batch: WatchBatch) => readonly Item[]): AsyncGenerator<Item, void, undefined> {
     // A second loop would miss the events that the first loop has buffered.
     if (this.#isIterated) {
-      throw this.#dialect.errorOf(invalid('a watch can be iterated once; make another one, from nextRevision on'));
+      throw this.#dialect.errorOf(invalid('a watch can be iterated once; start a new one at nextRevision'));
     }
     this.#isIterated = true;
     return leaving(this.#read(itemsOf), () => void this.close());

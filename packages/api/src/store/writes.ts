@@ -222,7 +222,7 @@ function innerOf([inner]: readonly OperationResult[], revision: number): Guarded
 }
 
 function lockLost(): never {
-  const message = 'the lock of this write has ended, so nothing was written; stop the work';
+  const message = 'the lock that fences this write is no longer held, so nothing was written; stop the work';
   throw new StoreError('lock-lost', 'rejected', message);
 }
 

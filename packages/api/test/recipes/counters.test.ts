@@ -146,7 +146,7 @@ test('a wrong resetAt gets an error that says what is allowed', async () => {
   for (const other of [{ perMs: 1 }, { algorithm: 'token-bucket' }])
     await assert.rejects(
       store.rateLimit('a', { count: 1, resetAt: nowMs, ...other } as never),
-      /either resetAt, or perMs/,
+      /cannot combine resetAt with perMs/,
     );
 });
 

@@ -67,7 +67,7 @@ test('a constant that a transform looks up keeps its identity, beside a default 
 test('an initial value is an output of its schema', async () => {
   const store = testStore();
   const schema = z.object({ n: n.min(1), d: n.default(1) });
-  await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that does not fit/);
+  await assert.rejects(store.value('v', schema, { initial: { n: 0, d: 1 } }).get(), /initial value that is invalid/);
   assert.equal(await store.value('v', z.string().transform(Number), { initial: 5 }).get(), 5);
   const timed = store.value('v', z.object({ t: seconds, n }), { initial: { t: 5000, n: 0 } });
   await assert.rejects(

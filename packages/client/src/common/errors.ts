@@ -117,7 +117,7 @@ export function isPassing(error: ClientError): boolean {
 /** Returns the failure for an HTTP status with which a proxy refuses a request for the size of its body or headers. */
 export function oversizeOf(httpStatus: number): ErrorStatus | undefined {
   if (httpStatus !== 413 && httpStatus !== 431) return undefined;
-  const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy before it, allows`;
+  const message = `HTTP status ${httpStatus}: the request is larger than the server, or a proxy in front of it, allows`;
   return { grpcCode: GRPC_CODES.INVALID_ARGUMENT, message, refusal: 'RequestTooLarge' };
 }
 

@@ -74,8 +74,8 @@ export function earlyClose(origin: string, isSecure: boolean): Error {
 
 /** Explains a response in another protocol than HTTP/2. */
 export function otherProtocol(origin: string, cause: Error): Error {
-  const advice = origin.startsWith('https:') ? 'a proxy must pass TCP or gRPC on' : HTTPS_ADVICE;
-  return new Error(`this is no HTTP/2; ${advice}`, { cause });
+  const advice = origin.startsWith('https:') ? 'a proxy must forward TCP or gRPC' : HTTPS_ADVICE;
+  return new Error(`this is not HTTP/2; ${advice}`, { cause });
 }
 
 /** Replaces a cryptic error from before the server's first frame with advice on how to fix it. */
@@ -89,7 +89,7 @@ export function explained(error: NodeJS.ErrnoException, security: Security, isAf
 
 const HTTPS_ADVICE = 'if the server uses TLS, the endpoint begins with https://';
 const CERTIFICATE_ADVICE = 'it may need a certificate, or another one (tls.certFile and tls.keyFile)';
-const UNKNOWN_CA = 'the certificate of this server is of an unknown CA (tls.caFile)';
+const UNKNOWN_CA = 'the certificate of this server is signed by an unknown CA (tls.caFile)';
 
 /** Troubleshooting hints for errors that occur before the server's first response. */
 const ADVICE: ReadonlyMap<string, string> = new Map([

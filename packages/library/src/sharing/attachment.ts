@@ -149,7 +149,7 @@ async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: numb
       if (performance.now() >= endMs) throw late(found, timeoutMs);
       if (performance.now() >= warningMs) {
         warningMs = Infinity;
-        warn(`open() still waits for a host that runs, but takes no connection yet: ${found.message}`);
+        warn(`open() still waits for a host that runs, but accepts no connections yet: ${found.message}`);
       }
       await pause(failures, waiting.signal);
     } finally {

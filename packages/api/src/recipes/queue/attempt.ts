@@ -168,7 +168,7 @@ export class Attempt<Type> {
     const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
     if (this.#interruption !== 'none' || this.#timeout !== undefined)
-      throw new Error('the worker has lost the job, or stops');
+      throw new Error('the worker has lost the job, or is stopping');
     this.#hasStarted = true;
     let hasEnded = false;
     const signalOf = (): AbortSignal => {

@@ -184,7 +184,7 @@ export class Claims {
       keeping(done.kept, lease).catch((error: unknown) => {
         const lacksRoom = error instanceof StoreError && (error.kind === 'no-space' || isTooLarge(error));
         if (done.kept === undefined || !lacksRoom) throw error;
-        this.#warn('does not keep a finished job', error);
+        this.#warn('cannot retain a finished job', error);
         return keeping(undefined, lease);
       });
     const mayPass = mayNeedSpace ? isPassing : isRetryable;

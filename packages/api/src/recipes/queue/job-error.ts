@@ -32,9 +32,9 @@ export class JobError extends Error {
 
   constructor(message: string, options?: JobErrorOptions) {
     const { retry = true, retryAfterMs, postponeMs, cause } = checks.optionsOf('JobError', options, JOB_ERROR);
-    if (!retry && retryAfterMs !== undefined) throw invalid('a JobError has either retry: false, or retryAfterMs');
+    if (!retry && retryAfterMs !== undefined) throw invalid('a JobError takes retry: false or retryAfterMs, not both');
     if (postponeMs !== undefined && (!retry || retryAfterMs !== undefined))
-      throw invalid('a JobError with postponeMs has neither retry: false nor retryAfterMs');
+      throw invalid('a JobError cannot combine postponeMs with retry: false or retryAfterMs');
     super(message, cause === undefined ? undefined : { cause });
     this.name = 'JobError';
     this.retry = retry;

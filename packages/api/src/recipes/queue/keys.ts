@@ -114,7 +114,8 @@ function parsed(text: string): StoredJob | undefined {
     if ('group' in job && !isGroup(job.group)) job.group = undefined;
     if ('result' in job && typeof job.result !== 'string') job.result = undefined;
     if ('token' in job && (typeof job.token !== 'string' || job.token.length > TOKEN_LENGTH_MAX)) job.token = undefined;
-    if ('error' in job) job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is no text';
+    if ('error' in job)
+      job.error = typeof job.error === 'string' ? clipped(job.error) : 'the stored error is not a string';
     return job as StoredJob;
   } catch {
     return undefined;

@@ -9,12 +9,12 @@ const DRIFTS = {
   perMs: {
     values: 8,
     advice:
-      'so it may allow too many calls, or hold up the other limits of that name. For a count until a certain time, such as midnight, pass resetAt instead of perMs',
+      'so it may allow too many calls, or delay the other limits of that name. To reset the count at a fixed time, such as midnight, pass resetAt instead of perMs',
   },
   resetAt: {
     values: 4,
     advice:
-      'and each has a count of its own, so it may never refuse a call. Pass the same time until it has come, such as the next full hour, and give each limit with resetAt a name of its own',
+      'and each value starts a new count, so it may never refuse a call. Pass a fixed time, such as the next full hour, and give each limit with resetAt its own name',
   },
 } as const;
 

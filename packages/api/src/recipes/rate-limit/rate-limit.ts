@@ -29,9 +29,9 @@ import { type FixedWindowOptions, RATE_LIMIT, type RateLimitOptions, type RateLi
 /** Key prefix, so that a rate limit does not collide with a lock of the same name. */
 const PREFIX = 'quorate/limits/';
 const NO_ROOM =
-  "rate limits may take half of the room that other data leaves, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
+  "rate limits may use half of the space that other data leaves free, and a sliding window keeps a key for each allowed call; use algorithm: 'token-bucket', which keeps one key for each name, or raise the quota";
 const NO_ROOM_FOR_NAME =
-  'rate limits may take half of the room that other data leaves; use fewer names, or raise the quota';
+  'rate limits may use half of the space that other data leaves free; use fewer names, or raise the quota';
 
 /** The state of one store's rate limits. */
 class Limits {
@@ -83,7 +83,7 @@ export async function rateLimit(
   const { count: calls, perMs, resetAt, algorithm, ...call } = checks.optionsOf('rateLimit', options, RATE_LIMIT);
   const count = RATE_LIMIT.count('count', calls);
   if (resetAt !== undefined && (perMs ?? algorithm) !== undefined)
-    throw invalid('a rate limit has either resetAt, or perMs with its algorithm');
+    throw invalid('a rate limit cannot combine resetAt with perMs or algorithm');
   const ttlMs = resetAt === undefined ? Math.ceil(RATE_LIMIT.perMs('perMs', perMs)) : undefined;
   const name = checks.name('name', given);
   const isBucket = algorithm === 'token-bucket';

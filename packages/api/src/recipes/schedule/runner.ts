@@ -234,7 +234,7 @@ export class Runner {
     const writes = this.#ending(state, begun, runs);
     const record = (): ReturnType<typeof commit> => commit(store, state.unchanged, writes, [], { signal });
     if ((await persist(store, signal, record, isRetryable))?.succeeded !== true) return;
-    onError(new Error(`${CRASHED}; ${name} gives the run up after ${begun.attempt} attempts`));
+    onError(new Error(`${CRASHED}; ${name} abandons the run after ${begun.attempt} attempts`));
   }
 
   /** Returns the writes that end a run. `last` gets the present time, so every process skips the runs that fell due meanwhile. */

@@ -148,7 +148,7 @@ export class Schedule {
         throw new StoreError(
           'conflict',
           'rejected',
-          `${process} takes part in the schedule ${this.#name}: stop its processes first`,
+          `${process} still runs the schedule ${this.#name}: stop its processes first`,
         );
       }
       if ((await commit(store, unchanged, deletions, [], left())).succeeded) return;
@@ -162,7 +162,7 @@ export class Schedule {
 
 function problemOf([first, ...others]: readonly Uint8Array[]): string | undefined {
   const more = others.length === 0 ? '' : `, like ${others.length} more of its keys`;
-  return first && `the value of ${clipped(textOf(first))} is too large or is no record of a schedule${more}`;
+  return first && `the value of ${clipped(textOf(first))} is too large or is not the record of a schedule${more}`;
 }
 
 async function timesAfter(

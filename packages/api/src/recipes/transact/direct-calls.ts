@@ -51,7 +51,7 @@ export class DirectCalls {
     if (clash === undefined || this.#defeats < DEFEATS_MAX) return;
     const cause = `the transaction's function writes ${textOfId(clash.start)} outside the transaction, and also reads it with tx`;
     throw invalid(
-      `${cause}, so ${DEFEATS_MAX} runs in a row could not commit. Those writes stay, and nothing was written through tx: write with tx, and pass tx to helpers`,
+      `${cause}, so ${DEFEATS_MAX} attempts in a row could not commit. Those writes are not rolled back, and nothing was written through tx: write with tx, and pass tx to helpers`,
     );
   }
 

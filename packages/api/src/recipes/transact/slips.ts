@@ -8,9 +8,9 @@ import { hasLifetime, type PutSettings } from '../../store/operations.js';
 const SLIPS = {
   nested: () => 'calls transact() again, which reads and commits on its own: pass tx to the helper',
   read: (key: string) =>
-    `reads ${key} outside the transaction, so the commit does not notice a change: use tx.get() or tx.range(), and pass tx to helpers`,
+    `reads ${key} outside the transaction, so the commit cannot detect a conflict: use tx.get() or tx.range(), and pass tx to helpers`,
   write: (key: string) =>
-    `writes ${key} outside the transaction. That write is never undone, and is repeated with the function: use tx.put() or tx.do(), for a job with queue.prepare(), and pass tx to helpers`,
+    `writes ${key} outside the transaction. That write is never rolled back, and runs again on each retry: use tx.put() or tx.do() (for a job, with queue.prepare()), and pass tx to helpers`,
   overwritten: (key: string) =>
     `reads ${key} twice and then writes it twice, so the first write is lost: use tx.update(), also in Promise.all()`,
   permanent: (key: string) =>

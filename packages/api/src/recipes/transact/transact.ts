@@ -32,8 +32,8 @@ type Work<Result> = (tx: Tx) => Result | PromiseLike<Result>;
 /** The deadline at a store that has no default of its own. */
 const DEADLINE_MS = 10_000;
 const UNAWAITED =
-  "the transaction's function has ended before one of its reads, so nothing was written through tx: await every read and update";
-const IN_DOUBT = 'the transaction may have committed, so repeat it only if both calls have the same `once` id';
+  "the transaction's function returned before one of its reads finished, so nothing was written through tx: await every read and update";
+const IN_DOUBT = 'the transaction may have committed, so retry it only if both calls have the same `once` id';
 
 /** Implements Store.transact(). */
 export async function transact<Result>(
@@ -126,7 +126,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     if (busy !== undefined) changed.unshift(textOfId(busy));
     if (changed.length > 0) return `other writes keep changing ${listed(changed)}`;
     if (runs.some(({ isCompacted }) => isCompacted)) return 'a compaction has discarded the revision that it read';
-    return `another write has changed a part of what it read: ${listed(runs.flatMap(({ guarded }) => guarded))}`;
+    return `another write has changed something that it read: ${listed(runs.flatMap(({ guarded }) => guarded))}`;
   }
 
   async #run(tx: Tx): Promise<Result> {

@@ -211,7 +211,7 @@ export class Tx {
     const id = idOf(typed.key);
     const [wasRead, found] = [this.#typedReads.has(id), this.#typedReads.get(id)];
     const encoded = await encoding.catch((cause: unknown) => {
-      throw invalid(`the value for ${textOf(typed.key)} does not fit: ${messageOf(cause)}`, cause);
+      throw invalid(`the value for ${textOf(typed.key)} is invalid: ${messageOf(cause)}`, cause);
     });
     // The function may be replacing a stored value that does not fit the schema.
     const old = wasRead ? await typed.decode(found).catch(() => undefined) : undefined;

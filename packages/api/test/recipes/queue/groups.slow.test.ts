@@ -150,7 +150,7 @@ test('wrong groups, limits and pauses are refused with what is allowed', async (
   await using store = testStore();
   await assert.rejects(store.queue('q').add(1, { group: 7 as never }), /group is 7.*1 to 256/);
   assert.throws(() => store.queue('q', { rateLimit: { count: 5 } as never }), /rateLimit.perMs/);
-  assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /neither/);
+  assert.throws(() => new JobError('busy', { postponeMs: 1, retry: false }), /cannot combine/);
 });
 
 test('a limit with a shorter period applies at once, although the old one is used up', async () => {

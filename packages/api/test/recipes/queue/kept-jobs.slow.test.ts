@@ -37,7 +37,10 @@ test('a result that cannot be kept does not run its job again', async () => {
   for (const id of ['a', 'b', 'c']) await queue.add(id === 'c' ? 'x'.repeat(2 ** 20) : 0, { id });
   void queue.work(() => results.shift());
   const [a, b, c] = await Promise.all(['a', 'b', 'c'].map((id) => queue.finished(id)));
-  assert.match(`${a?.state} ${a?.error}, ${b?.state} ${b?.error}`, /^done .*cannot be JSON.*, done .*too large/);
+  assert.match(
+    `${a?.state} ${a?.error}, ${b?.state} ${b?.error}`,
+    /^done .*cannot be serialized as JSON.*, done .*too large/,
+  );
   assert.deepEqual([c?.value, c?.result], [null, 'small']);
 });
 
@@ -70,7 +73,7 @@ test('results that do not fit into the store or into their request stop no job',
   });
   assert.equal(await queue.finished(jobs[14]?.id ?? '', { deadlineMs: 60_000 }), undefined);
   assert.deepEqual([await queue.failed(), (await queue.get(jobs[1]?.id ?? ''))?.state], [[], 'done']);
-  assert.match(String(warnings.calls[0]?.arguments[0]), /does not keep a finished job/);
+  assert.match(String(warnings.calls[0]?.arguments[0]), /cannot retain a finished job/);
 });
 
 test('a job that fails does not show the result of an earlier job with its id', async () => {

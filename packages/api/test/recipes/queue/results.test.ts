@@ -105,7 +105,7 @@ test('wrong jobs and errors are refused before anything is written', async () =>
   await assert.rejects(queue.addMany([{ value: 1 }, { value: undefined }]), /the value of jobs\[1\]/);
   await assert.rejects(queue.add(1, { timeoutMs: 0 }), /timeoutMs is 0/);
   assert.throws(() => store.txn().do(queue.prepare(1) as never), /an operation/);
-  assert.throws(() => new JobError('', { retry: false, retryAfterMs: 1 }), /either/);
+  assert.throws(() => new JobError('', { retry: false, retryAfterMs: 1 }), /not both/);
   assert.throws(() => new JobError('', { retryAfterMs: Number.NaN }), /retryAfterMs is NaN/);
   assert.deepEqual([await queue.addMany([]), (await queue.counts()).waiting], [[], 0]);
   await store.close();
