@@ -59,7 +59,7 @@ async function openCredentials(
   const role =
     named === undefined ? (await import('./bucket/role-credentials.js')).roleCredentials(env, ca) : undefined;
   if (role !== undefined && env['AWS_PROFILE'])
-    doubt(`the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} outranks AWS_PROFILE; set only one`);
+    doubt(`the role ${env['AWS_ROLE_ARN'] ?? 'of the container'} takes precedence over AWS_PROFILE; set only one`);
   if (role !== undefined) return role;
   const credentials = named ?? defaultCredentials(env, doubt);
   await credentials();

@@ -116,7 +116,7 @@ function addSave(snapshot: Command, io: CliIo): void {
   addUserOption(addTlsOptions(snapshot.command('save')))
     .description('Save the current state of a cluster to a file.')
     .argument('<file>', '- is standard output; pipes and devices are written directly')
-    .addOption(endpointOption('member to ask; may be repeated: the first one that is current is taken'))
+    .addOption(endpointOption('member to connect to; may be repeated: the first up-to-date one is used'))
     .addOption(timeoutOption('time limit', SAVE_TIMEOUT_MS, '1h'))
     .option('--overwrite', 'replace an existing file')
     .option(

@@ -205,7 +205,7 @@ function addKeys(program: Command, io: CliIo): void {
   const get = clientCommand(program, 'get', "Print a key's value.")
     .argument('<key>')
     .addOption(
-      new Option('--consistency <kind>', "serializable: the asked member's own data, which may be stale")
+      new Option('--consistency <kind>', "serializable: the member's local data, which may be stale")
         .choices(['linearizable', 'serializable'])
         .default('linearizable'),
     )
@@ -273,7 +273,10 @@ const members = () => import('./cluster/members.js');
 
 function addCluster(program: Command, io: CliIo): void {
   const show = clientCommand(program, 'status', 'Show every member: role, term, indexes, lag and leader.')
-    .option('--strict', 'exit with 1 if there is any problem, such as a failing backup; advice on settings is none')
+    .option(
+      '--strict',
+      'exit with 1 if there is any problem, such as a failing backup; advice on settings does not count',
+    )
     .action(async (options: ClientFlags & { readonly strict?: boolean }) => {
       const { status } = await import('./cluster/status.js');
       const isTold = options.endpoint.length > 0 || (io.env['QUORATE_ENDPOINTS'] ?? '') !== '';

@@ -137,7 +137,9 @@ export function withFileVariables(env: Environment, variables: Environment = {},
   const profile = env['AWS_PROFILE'];
   // The profile may be meant for other programs, but it may as well be the only identity that can reach the bucket.
   if (profile && !namesSource(env) && namesSource(variables))
-    doubt?.(`the profile [${profile}] outranks the env file's AWS_ credentials; to use those, unset AWS_PROFILE`);
+    doubt?.(
+      `the profile [${profile}] takes precedence over the env file's AWS_ credentials; to use those, unset AWS_PROFILE`,
+    );
   const hasSource = Boolean(profile) || namesSource(env);
   const isOutranked = (name: string): boolean =>
     Boolean(env[name]) || (hasSource && (KEY_VARIABLE.test(name) || SOURCE_VARIABLE.test(name)));
@@ -175,6 +177,6 @@ export function credentialSource(
         env['AWS_SESSION_TOKEN'],
       );
   if (!hasKey && env['AWS_PROFILE'])
-    doubt?.('AWS_ACCESS_KEY_ID outranks AWS_PROFILE; set only one', credentials.accessKeyId);
+    doubt?.('AWS_ACCESS_KEY_ID takes precedence over AWS_PROFILE; set only one', credentials.accessKeyId);
   return () => Promise.resolve(credentials);
 }

@@ -240,7 +240,7 @@ export class DirectoryBucket implements Bucket {
     const isCurrent = last ? Math.max(...(await this.#generations())) >= last : await this.#isUsed();
     if (isCurrent) this.#identity = identity;
     else if (this.#identity !== undefined || last !== undefined) {
-      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION}${last}` : `the folder ${INCOMING}`} in it to go on there`;
+      const advice = `mount its disk, or create ${last ? `the empty file ${GENERATION}${last}` : `the folder ${INCOMING}`} in it to continue there`;
       throw new BucketError('no-bucket', `the directory ${root} is no longer the one with the backup: ${advice}`);
     }
   }

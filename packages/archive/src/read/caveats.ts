@@ -27,7 +27,7 @@ function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Gen
   });
   const index = isUnproven(start, notes) ? notes.unprovenIndex : gap && gap.first - 1;
   if (index === undefined) return;
-  yield `the leader that went on after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy. It may also be that of a damaged member, if one was repaired while the bucket was out of reach`;
+  yield `the leader that continued after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy. It may also be that of a damaged member, if one was repaired while the bucket was out of reach`;
 }
 
 /** `start` is the full that the restore begins with, and `newest` the last one before its target. */

@@ -81,7 +81,7 @@ export function noFullError({ id, fulls, record }: Timeline): ArchiveError {
   const file = newest === undefined ? fullsFolder(id) : doneName(newest);
   if (problem !== undefined) return problem.after(undefined);
   const error = (advice: string): ArchiveError =>
-    fileError('missing', file, `is missing, so timeline ${id} has no full${advice}`);
+    fileError('missing', file, `is missing, so timeline ${id} has no full backup${advice}`);
   const parent = record?.parent?.timeline;
   return parent === undefined
     ? error('').after(undefined)
@@ -105,7 +105,9 @@ function checkWithoutData(catalog: Catalog, current: Timeline): void {
     const line = [timeline, ...ancestorsOf(catalog, timeline)];
     const branch = line.map((one) => one.record?.parent).find((parent) => parent?.timeline === current.id);
     if (branch !== undefined && branch.index >= current.lastIndex) continue;
-    throw ambiguous(`timeline ${timeline.id} has no full, and does not continue the end of ${current.id}`, [current]);
+    throw ambiguous(`timeline ${timeline.id} has no full backup, and does not continue the end of ${current.id}`, [
+      current,
+    ]);
   }
 }
 

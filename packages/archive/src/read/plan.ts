@@ -98,7 +98,7 @@ function timelineFor(catalog: Catalog, target: Target, options: ArchiveReadOptio
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
   if (owner !== found) {
     const problem = `${describeTarget(target)} lies in timeline ${found.id}, and ${options.full} does not`;
-    const advice = `choose a full of that timeline, or choose timeline ${owner.id} and do without the other's writes`;
+    const advice = `choose a full backup of that timeline, or choose timeline ${owner.id} and do without the other's writes`;
     throw new ArchiveError('out-of-range', `${problem}: ${advice}`);
   }
   return found;
@@ -120,7 +120,10 @@ function fullFor(
   const candidates = fulls.filter((full) => name === undefined || full.name === name);
   if (name !== undefined && !candidates.some(isFinished)) {
     const names = fulls.filter(isUsable).map((full) => full.name);
-    throw new ArchiveError('out-of-range', `${name} is not one of the usable fulls: ${names.join(', ') || 'none'}`);
+    throw new ArchiveError(
+      'out-of-range',
+      `${name} is not one of the usable full backups: ${names.join(', ') || 'none'}`,
+    );
   }
   const usable = candidates.filter(isUsable);
   const [oldest] = usable;
@@ -228,7 +231,7 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
   }
   for (const child of catalog.timelines) {
     if (timeline.children.includes(child.id) && !hasData(child))
-      yield `timeline ${child.id} continued this one but has no full, so any writes that it took are not in the backup`;
+      yield `timeline ${child.id} continued this one but has no full backup, so any writes that it accepted are not in the backup`;
   }
 }
 

@@ -22,10 +22,10 @@ export function addBucketCommands(program: Command, io: CliIo): void {
   );
   addRestore(backup, io);
   examples(
-    bucketCommand(backup, 'verify', "Rehearse a restore in memory, and compare the state's hashes.")
+    bucketCommand(backup, 'verify', "Test a restore in memory, and compare the state's hashes.")
       .option(
         '--all',
-        'replay from the oldest full snapshot, also in earlier timelines (default: from the last but one)',
+        'replay from the oldest full snapshot, also in earlier timelines (default: from the second newest)',
       )
       .option('--timeline <id>', TIMELINE)
       .action(async (flags: VerifyFlags) => (await import('./bucket-commands.js')).verifyBackup(io, flags)),

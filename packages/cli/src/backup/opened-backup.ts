@@ -68,7 +68,7 @@ export async function inspected(
 ): Promise<SnapshotSummary> {
   const summary = await inspectSnapshot(backup.pieces);
   if (!summary.hasDigest && !skipHashCheck) {
-    const message = `${source}: the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (--skip-hash-check accepts that)`;
+    const message = `${source}: the SHA-256 at its end is missing: the file is truncated, or not a backup but a member's own snapshot (--skip-hash-check accepts that)`;
     throw new CliFailure(EXIT.failed, message);
   }
   return { ...summary, bytes: backup.bytes };

@@ -34,7 +34,7 @@ export function addCertificates(program: Command, io: CliIo): void {
         .default([], "this machine's, and localhost"),
     )
     .addOption(
-      new Option('--client <user>', 'a further client, by the name of its user; may be repeated')
+      new Option('--client <user>', 'an additional client, named after its user; may be repeated')
         .argParser(gather)
         .default([], 'only client.crt, for the user root'),
     )

@@ -54,7 +54,7 @@ export async function authorityIn(dir: string, { certFile, keyFile }: AuthorityF
   if (own === undefined) throw new Error(`${keyFile} does not belong to ${certFile} in ${dir}`);
   // Node.js also reports `ca: false` for a root of X.509 version 1, which has no extensions but may sign.
   if (!own.ca && own.raw.subarray(0, 16).includes(VERSION_3)) {
-    throw new Error(`${certPath} is no CA: it needs the constraint CA:TRUE and the key usage keyCertSign`);
+    throw new Error(`${certPath} is not a CA: it needs the constraint CA:TRUE and the key usage keyCertSign`);
   }
   return { cert: own.toString(), key: key.toString() };
 }

@@ -32,7 +32,7 @@ export function copiesNote({
 }: Pick<CheckStatus, 'result' | 'members' | 'witnesses'>): string {
   const hashes = members.flatMap(({ hash }) => hash ?? []);
   if (result !== 'different' || witnesses !== 1 || new Set(hashes).size === hashes.length) return '';
-  return 'the members with equal hashes count as one witness: they may have copied one state, with any damage that it had\n';
+  return 'the members with equal hashes are not independent evidence: they may have copied the same damaged state\n';
 }
 
 function reasonOf(status: CheckStatus): string {

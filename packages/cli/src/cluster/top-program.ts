@@ -34,7 +34,7 @@ export function addTop(program: Command, io: CliIo): void {
     )
     .option('--depth <number>', 'segments of a key prefix, each ending with / or :', countUpTo(16), 2)
     .option('--limit <number>', 'rows of each table', countUpTo(50), 10)
-    .option('--once', 'print one measurement, as into a pipe')
+    .option('--once', 'print one measurement and exit')
     .action(async (options: ClientFlags & TopOptions) =>
       (await import('./top.js')).top(contextOf(io, options), options),
     );

@@ -15,7 +15,7 @@ const PAUSE_MS = 10;
 
 const EMPTY_PIPE = 'it is a pipe that gave nothing';
 const DRAINED_PIPE =
-  `${EMPTY_PIPE}. Node.js itself reads the file behind --env-file first, which empties a pipe: ` +
+  `${EMPTY_PIPE}. Node.js itself reads the file named by --env-file first, which empties a pipe: ` +
   'name the pipe in QUORATE_SETTINGS_FILE instead';
 
 export class SettingsFiles {

@@ -39,7 +39,7 @@ export function clientCommand(parent: Command, name: string, description: string
   const timeoutMs = parseDurationMs(timeout ?? '') ?? DEFAULT_TIMEOUT_MS;
   return addUserOption(addTlsOptions(parent.command(name)))
     .description(description)
-    .addOption(endpointOption('member to ask; may be repeated: the next one is tried where that is safe'))
+    .addOption(endpointOption('member to connect to; may be repeated: the next one is tried if a retry is safe'))
     .addOption(timeoutOption('time limit for each endpoint', timeoutMs, timeout ?? '30s'))
     .option('--json', 'print JSON')
     .configureHelp({ showGlobalOptions: false });

@@ -15,7 +15,7 @@ export function addUserOption(command: Command): Command {
   return command.addOption(
     new Option(
       '--user <name:password>',
-      'user of a cluster with authentication; other users see options [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
+      'user of a cluster with authentication; visible in the process list [QUORATE_USER, QUORATE_PASSWORD, QUORATE_PASSWORD_FILE]',
     ),
   );
 }

@@ -4,7 +4,7 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { devAddress } from './dev-address.js';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
-export function endpointOption(description = 'member to ask; may be repeated'): Option {
+export function endpointOption(description = 'member to connect to; may be repeated'): Option {
   return new Option(
     '-e, --endpoint <host:port>',
     `${description}; or the path of a shared directory [QUORATE_ENDPOINTS]`,
@@ -17,7 +17,7 @@ export function endpointOption(description = 'member to ask; may be repeated'): 
 export function takeEndpointsInFront(program: Command): void {
   program
     .enablePositionalOptions()
-    .addOption(endpointOption('member to ask, before or after the command'))
+    .addOption(endpointOption('member to connect to, before or after the command'))
     .hook('preAction', (_program, command) => {
       const inFront = endpointsOf(program) ?? [];
       if (inFront.length === 0) return;

@@ -29,7 +29,7 @@ export type CommandTls = TlsOptions | undefined;
 export function addTlsOptions(command: Command): Command {
   return command
     .addOption(new Option('--cacert <file>', 'CA of the cluster, in PEM [QUORATE_CACERT]'))
-    .addOption(new Option('--cert <file>', 'certificate to show, in PEM [QUORATE_CERT]'))
+    .addOption(new Option('--cert <file>', 'client certificate, in PEM [QUORATE_CERT]'))
     .addOption(new Option('--key <file>', 'its private key [QUORATE_KEY]'))
     .addOption(new Option('--insecure-skip-tls-verify', "accept any certificate of the cluster's members"));
 }

@@ -38,7 +38,7 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
   if (error === 'forced') throw new BeforeHistory(EXIT.failed, errorTextOf(response));
   // Earlier releases keep every route that they do not know for root, so they refuse other users.
   const reason = [200, 403, 404].includes(response.status)
-    ? `--at needs Quorate 0.6.0 or later, and this server tells no times (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
+    ? `--at needs Quorate 0.6.0 or later, and this server does not report the times of revisions (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
     : errorTextOf(response);
   const Failure = error === 'wrong-clock' ? WrongClock : CliFailure;
   throw new Failure(EXIT.failed, response.status === 401 ? reason : `${reason}; use --revision`);

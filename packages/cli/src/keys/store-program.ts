@@ -70,7 +70,7 @@ function addCompact(program: Command, io: CliIo): void {
   const command = clientCommand(
     program,
     'compact',
-    'Discard the history, to free its memory. Present values stay.',
+    'Discard the history, to free its memory. Current values are kept.',
   ).action(async (options: ClientFlags & PastOptions) => {
     const { compact } = await import('./removal.js');
     await compact(io, options);
@@ -89,7 +89,7 @@ function parseRevision(value: string): number {
 }
 
 function ttlOption(): Option {
-  return new Option('--ttl <duration>', 'time after which others may follow if this process dies')
+  return new Option('--ttl <duration>', 'time until the lock or leadership is released if this process dies')
     .argParser((value: string) => parseDuration(value, 1))
     .default(10_000, '10s');
 }

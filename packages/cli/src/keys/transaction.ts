@@ -21,10 +21,11 @@ export function conditionOf(text: string): Condition {
   const [, presence, only = '', target, key = '', comparison, operand = ''] = CONDITION.exec(text) ?? [];
   if (presence !== undefined) return presence === 'exists' ? when.exists(only) : when.absent(only);
   if (comparison !== '=' && comparison !== '!=' && comparison !== '<' && comparison !== '>') {
-    throw new CliFailure(EXIT.usage, `"${printable(text)}" is no condition, such as "key = value" or "absent key"`);
+    throw new CliFailure(EXIT.usage, `"${printable(text)}" is not a condition, such as "key = value" or "absent key"`);
   }
   if (target === undefined) return when.value(key, comparison, operand);
-  if (!/^\d+$/.test(operand)) throw new CliFailure(EXIT.usage, `"${printable(text)}" compares with no whole number`);
+  if (!/^\d+$/.test(operand))
+    throw new CliFailure(EXIT.usage, `"${printable(text)}" does not compare with a whole number`);
   const number = Number(operand);
   if (target === 'version') return when.version(key, comparison, number);
   return target === 'created'
@@ -44,7 +45,7 @@ export function operationOf(text: string): Operation {
   if (name === 'put' && value !== undefined) return op.put(key, value);
   if (name === 'get' && value === undefined) return op.get(key);
   if (name === 'del' && value === undefined) return op.delete(key);
-  throw new CliFailure(EXIT.usage, `"${printable(text)}" is no operation: ${OPERATIONS}`);
+  throw new CliFailure(EXIT.usage, `"${printable(text)}" is not an operation: ${OPERATIONS}`);
 }
 
 /** Runs the transaction and returns the exit code, which is EXIT.failed if a condition was false. */

@@ -139,7 +139,8 @@ async function migrateUsers(io: CliIo, source: Client, target: Client, file: str
     const names = withoutPassword.map((name) => printable(name)).join(', ');
     io.err(`users without a password need QUORATE_TLS_CLIENT_CERT_AUTH at the target: ${names}\n`);
   }
-  if (isEnabled) io.err('the source asks for users: run `quorate auth enable` at the target after the cut-over\n');
+  if (isEnabled)
+    io.err('the source has authentication enabled: run `quorate auth enable` at the target after the cut-over\n');
 }
 
 /** Returns a function that raises the target's revision. The function resolves with the reason why it cannot, or with undefined. */

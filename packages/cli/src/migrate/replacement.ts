@@ -27,7 +27,7 @@ export async function checkReplacement(
   }
   if (deleted > (deletedMax ?? sourceKeys)) {
     throw new MigrationFailure(
-      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: are the two swapped? --replace-target=${deleted} goes on`,
+      `this would delete ${deleted} of the target's ${targetKeys} keys, and the source has ${sourceKeys}: are the two swapped? --replace-target=${deleted} confirms the deletion`,
     );
   }
   return replacement;

@@ -41,7 +41,7 @@ function addReports(queue: Command, io: CliIo): void {
       ),
     )
     .option('--group <name>', 'only the jobs of this group')
-    .option('--limit <number>', 'most jobs to print; 0 for all', integerFrom(0), 100)
+    .option('--limit <number>', 'maximum number of jobs; 0 for all', integerFrom(0), 100)
     .action(async (name: string, options: JobsFlags) => (await import('./reports.js')).jobs(io, name, options));
   examples(jobs, 'quorate queue jobs mail --state failed', 'quorate queue jobs mail --limit 0 --json > mail.jsonl');
   clientCommand(queue, 'get', 'Show one job in full.')
@@ -60,7 +60,7 @@ function addJobChanges(queue: Command, io: CliIo): void {
     .option('--delay <duration>', 'time before the job may start', (value) => parseDuration(value))
     .option('--priority <number>', 'jobs with a higher priority start first (default: 0)', integerFrom(-1_000_000))
     .option('--group <name>', 'the jobs of one group run one at a time, in order (default: none)')
-    .option('--attempts <number>', "most attempts (default: the worker's setting)", integerFrom(1))
+    .option('--attempts <number>', "maximum number of attempts (default: the worker's setting)", integerFrom(1))
     .action(async (name: string, value: string, options: JobAddFlags) =>
       (await import('./changes.js')).add(io, name, value, options),
     );
@@ -97,9 +97,9 @@ function addJobChanges(queue: Command, io: CliIo): void {
 
 function addQueueChanges(queue: Command, io: CliIo): void {
   const descriptions = [
-    ['pause', 'Keep all workers from starting jobs. Running jobs go on.'],
+    ['pause', 'Stop all workers from starting jobs. Running jobs continue.'],
     ['resume', 'Let the workers of a paused queue start jobs again.'],
-    ['destroy', 'Delete all jobs of a queue, and take it off the list.'],
+    ['destroy', 'Delete all jobs of a queue, and remove it from the list of queues.'],
   ] as const;
   for (const [change, description] of descriptions) {
     clientCommand(queue, change, description)

@@ -14,9 +14,9 @@ export function addSchedules(program: Command, io: CliIo): void {
     .action(async (name: string, options: ClientFlags) => (await import('./reports.js')).show(io, name, options));
   const descriptions = [
     ['trigger', 'Ask for a run now, or after the run in progress. Does not wait for the run.'],
-    ['pause', 'Skip the planned runs. A run that has begun goes on.'],
-    ['resume', 'Let a paused schedule go on with its next planned run.'],
-    ['destroy', 'Delete a schedule in which no process takes part any more.'],
+    ['pause', 'Skip the planned runs. A run in progress continues.'],
+    ['resume', 'Resume a paused schedule at its next planned run.'],
+    ['destroy', 'Delete a schedule that no process runs any more.'],
   ] as const;
   for (const [change, description] of descriptions) {
     clientCommand(schedule, change, description)

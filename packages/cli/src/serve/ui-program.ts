@@ -10,8 +10,8 @@ import { addTlsOptions } from '../connection/tls-options.js';
 export function addUi(program: Command, io: CliIo, parsePort: (value: string) => string): void {
   const command = addUserOption(addTlsOptions(program.command('ui')))
     .description('Serve the web page of a cluster on this machine, at a secret address. Ctrl-C stops it.')
-    .addOption(endpointOption('member to ask; may be repeated: the next one is tried where that is safe'))
-    .addOption(timeoutOption('time limit for each call of the page', DEFAULT_TIMEOUT_MS, '30s'))
+    .addOption(endpointOption('member to connect to; may be repeated: the next one is tried if a retry is safe'))
+    .addOption(timeoutOption('time limit for each request of the page', DEFAULT_TIMEOUT_MS, '30s'))
     .option('--port <number>', 'port on 127.0.0.1 (default: a free one)', parsePort)
     .option('--read-only', 'refuse every write')
     .configureHelp({ showGlobalOptions: false })

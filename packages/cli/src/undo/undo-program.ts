@@ -11,7 +11,7 @@ export function addUndo(program: Command, io: CliIo): void {
   const command = clientCommand(
     program,
     'undo',
-    'Put the keys below a prefix back as they were, while the cluster runs.',
+    'Revert the keys below a prefix to an earlier state, while the cluster runs.',
   )
     .requiredOption('--prefix <prefix>', "beginning of the keys; '' for all keys")
     .option('--only-missing', 'only bring back deleted keys; leave every key that exists now as it is')

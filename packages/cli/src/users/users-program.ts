@@ -5,20 +5,20 @@ import { type ClientFlags, clientCommand, contextOf, examples } from '../connect
 import type { KeyArguments, KeyFlags } from './users.js';
 
 export function addUsers(program: Command, io: CliIo): void {
-  addAuth(program.command('auth').description('Switch authentication on and off.'), io);
+  addAuth(program.command('auth').description('Enable and disable authentication.'), io);
   addUser(program.command('user').description('Add users, and give them roles.'), io);
   addRole(program.command('role').description('Add roles, and give them permissions on keys.'), io);
 }
 
 function addAuth(auth: Command, io: CliIo): void {
-  const enable = clientCommand(auth, 'enable', 'Ask every caller for a user. The user root must exist.').action(
+  const enable = clientCommand(auth, 'enable', 'Require a user for every request. The user root must exist.').action(
     async (options: ClientFlags) => (await import('./users.js')).enable(io, options),
   );
   examples(enable, 'quorate user add root', 'quorate auth enable');
-  clientCommand(auth, 'disable', 'Let everybody in again.').action(async (options: ClientFlags) =>
+  clientCommand(auth, 'disable', 'Allow all requests without a user.').action(async (options: ClientFlags) =>
     (await import('./users.js')).disable(io, options),
   );
-  clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All tokens end.').action(
+  clientCommand(auth, 'rotate-key', 'Sign tokens with a new key. All existing tokens become invalid.').action(
     async (options: ClientFlags) => (await import('../cluster/members.js')).rotateKey(contextOf(io, options)),
   );
   clientCommand(auth, 'status', 'Show whether authentication is enabled.').action(async (options: ClientFlags) =>
@@ -34,7 +34,7 @@ function addUser(user: Command, io: CliIo): void {
       (await import('./users.js')).addUser(io, name, options),
     );
   examples(add, 'quorate user add anna < password.txt', 'quorate user add --no-password backup');
-  clientCommand(user, 'passwd', 'Give a user another password. Its tokens end.')
+  clientCommand(user, 'passwd', "Change a user's password, and invalidate the user's tokens.")
     .argument('<name[:password]>', 'default: the password is read from standard input')
     .action(async (name: string, options: ClientFlags) =>
       (await import('./users.js')).changePassword(io, name, options),
@@ -48,14 +48,14 @@ function addUser(user: Command, io: CliIo): void {
   clientCommand(user, 'get', 'Show the roles of a user.')
     .argument('<name>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showUser(io, name, options));
-  const grant = clientCommand(user, 'grant-role', 'Give a user a role.')
+  const grant = clientCommand(user, 'grant-role', 'Grant a role to a user.')
     .argument('<name>')
     .argument('<role>')
     .action(async (name: string, role: string, options: ClientFlags) =>
       (await import('./users.js')).grantRole(io, name, role, options),
     );
   examples(grant, 'quorate user grant-role anna writer');
-  clientCommand(user, 'revoke-role', 'Take a role from a user.')
+  clientCommand(user, 'revoke-role', 'Revoke a role from a user.')
     .argument('<name>')
     .argument('<role>')
     .action(async (name: string, role: string, options: ClientFlags) =>
@@ -97,7 +97,7 @@ function addRole(role: Command, io: CliIo): void {
   clientCommand(role, 'add', 'Add a role.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).addRole(io, name, options));
-  clientCommand(role, 'delete', 'Delete a role, and take it from all users.')
+  clientCommand(role, 'delete', 'Delete a role, and revoke it from all users.')
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).deleteRole(io, name, options));
   clientCommand(role, 'list', 'List the roles.').action(async (options: ClientFlags) =>
@@ -107,7 +107,7 @@ function addRole(role: Command, io: CliIo): void {
     .argument('<role>')
     .action(async (name: string, options: ClientFlags) => (await import('./users.js')).showRole(io, name, options));
   const grant = withKeys(
-    clientCommand(role, 'grant-permission', 'Give a role a permission on keys, or on the cluster.')
+    clientCommand(role, 'grant-permission', 'Grant a role a permission on keys, or on the cluster.')
       .argument('<role>')
       .argument('<access>', 'read, write or readwrite; without a key: backup or monitor'),
     '[key]',
@@ -128,10 +128,10 @@ function addRole(role: Command, io: CliIo): void {
     'quorate role grant-permission operator monitor',
   );
   withKeys(
-    clientCommand(role, 'revoke-permission', 'Take a permission from a role, with the same keys as in the grant.')
+    clientCommand(role, 'revoke-permission', 'Revoke a permission from a role, with the same keys as in the grant.')
       .argument('<role>')
       .addOption(
-        new Option('--cluster', 'take the permission on the cluster that <key> names').conflicts(['prefix', 'fromKey']),
+        new Option('--cluster', 'revoke the cluster permission that <key> names').conflicts(['prefix', 'fromKey']),
       ),
     '<key>',
     'with --cluster: backup or monitor',

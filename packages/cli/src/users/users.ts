@@ -186,7 +186,7 @@ export async function grantPermission(
   const kind = name === undefined ? ACCESSES.find((one) => one === access) : 'read';
   if (kind === undefined) {
     const allowed = `${ACCESSES.join(', ')}; without a key: ${CLUSTER_PERMISSIONS.join(', ')}`;
-    throw new CliFailure(EXIT.usage, `${access} is no access; allowed: ${allowed}`);
+    throw new CliFailure(EXIT.usage, `${access} is not a type of permission; allowed: ${allowed}`);
   }
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, keys);
   await withClient(io, options, ({ auth }) => auth.grantPermission(role, kind, selection));
@@ -211,10 +211,10 @@ export async function revokePermission(
   if (options.cluster === true && name === undefined) {
     throw new CliFailure(
       EXIT.usage,
-      `${keys.key} is no permission on the cluster; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
+      `${keys.key} is not a permission on the cluster; allowed: ${CLUSTER_PERMISSIONS.join(', ')}`,
     );
   }
   const selection = name === undefined ? selectionOf(keys) : clusterSelection(name, { ...keys, key: undefined });
   await withClient(io, options, ({ auth }) => auth.revokePermission(role, selection));
-  print(io, options, { role }, `took the right from ${printable(role)}\n`);
+  print(io, options, { role }, `revoked the permission from ${printable(role)}\n`);
 }

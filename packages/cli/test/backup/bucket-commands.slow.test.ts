@@ -368,7 +368,7 @@ it('lets no full choose an earlier timeline, and verifies that timeline with --a
   assert.deepEqual([code, err.includes(`the earlier timeline ${old?.id} is not`)], [1, true]);
   await site.json(`verify --all --timeline ${current?.id}`);
   rmSync(path.join(site.bucket, full, 'done'));
-  assert.match((await site.run('verify --all')).err, /has no full, so none of its moments can be restored/);
+  assert.match((await site.run('verify --all')).err, /has no full backup, so none of its moments can be restored/);
 });
 
 it('notes a restore at an empty start too, and tells of no writes if the old cluster has stayed down', async (t) => {

@@ -59,7 +59,7 @@ test('commands reach a secured member with the directory, or with single files',
   assert.match((await quorate(['put', 'a', 'b', '-e', endpoint])).err, /this server needs TLS/);
   assert.match((await status({}, '--cacert', file('ca.crt'))).err, /it may need a certificate/);
   const stranger = ['--cert', file('client.crt'), '--key', file('client.key'), '--cacert', file('members-ca.crt')];
-  assert.match((await status({}, ...stranger)).err, /its certificate is of an unknown CA/);
+  assert.match((await status({}, ...stranger)).err, /its certificate is signed by an unknown CA/);
   assert.match((await status({}, '--cert', file('client.crt'))).err, /--cert and --key need each other/);
 });
 
@@ -313,7 +313,7 @@ test("an operator's own CA may have an Ed25519 key, and an unusable one is named
   assert.match((await withCa('-newkey', 'ed25519', '-passout', 'pass:secret')).err, /ca\.key .* has a passphrase/);
   assert.match(
     (await withCa('-newkey', 'ed25519', '-nodes', '-addext', 'keyUsage=digitalSignature')).err,
-    /ca\.crt is no CA/,
+    /ca\.crt is not a CA/,
   );
 });
 

@@ -53,7 +53,7 @@ function noteOf(witnesses: number, ...hashes: number[]): string {
 }
 
 test('equal hashes come with a note if they are one witness against another hash', () => {
-  assert.match(noteOf(1, 7, 7, 8), /count as one witness/);
+  assert.match(noteOf(1, 7, 7, 8), /are not independent evidence/);
   assert.deepEqual([noteOf(2, 7, 7, 8), noteOf(1, 7, 8), noteOf(1, 7, 7, 7)], ['', '', '']);
 });
 
@@ -87,11 +87,11 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   await waitUntil(() => c.metrics().watchers === 1, 'the watch is open');
   await flip(b, 1);
   const named = await quorate(['check', '-e', address]);
-  assert.match(named.err, /^quorate: c has other data than the majority: it refuses requests/);
+  assert.match(named.err, /^quorate: c has data that differs from the majority's: it refuses requests/);
   const { out } = await quorate(['status', '-e', address]);
   assert.match(
     out,
-    /\nlast check: different, at revision 2, .+; last equal: \d.+\nalarm CORRUPT: the members differ.+\nc has other data/,
+    /\nlast check: different, at revision 2, .+; last equal: \d.+\nalarm CORRUPT: the members differ.+\nc has data that differs/,
   );
 
   await waitUntil(() => c.cluster.status().check?.differing.length === 1, 'c knows the result');
@@ -116,7 +116,7 @@ test('from equal members to an alarm, and to one member that differs', async (t)
   // Only an operator who deals with the alarm may save a state that is known to be wrong.
   const saving = c.door.snapshot();
   // The member that differs passes on what the operator needs.
-  assert.match((await quorate(['check', '-e', served.address])).err, /c has other data/);
+  assert.match((await quorate(['check', '-e', served.address])).err, /c has data that differs/);
   assert.match((await quorate(['disarm', '-e', served.address])).out, /^ended the alarm CORRUPT/);
   assert.equal((await quorate(['disarm', '--json', '-e', served.address])).out, '{"ended":false}\n');
   assert.throws(() => saving.next(), /differs from the majority/);

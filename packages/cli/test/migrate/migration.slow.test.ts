@@ -204,7 +204,7 @@ describe('a migration', () => {
     const onReplace = (replacement: TargetReplacement): void => void told.push(replacement);
     await assert.rejects(
       migrate({ replaceTarget: true, onReplace }),
-      /would delete 3 of the target's 4 keys.* --replace-target=3 goes on/,
+      /would delete 3 of the target's 4 keys.* --replace-target=3 confirms/,
     );
     await assert.rejects(migrate({ replaceTarget: 2, onReplace }), /would delete 3/);
     assert.deepEqual([names(await queue(target, '')), told], [['a', 'b', 'c', 'd'], []]);

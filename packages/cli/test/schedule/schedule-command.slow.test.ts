@@ -29,12 +29,12 @@ testModes('the schedule commands show and change a schedule, and print stored te
     assert.deepEqual(JSON.parse(await out('list', 'a', '--json')), [await schedule.status()]);
     assert.deepEqual(JSON.parse(await out('resume', name, '--json')), { resumed: name });
     const refused = await run('destroy', name);
-    assert.match(refused.err, /takes part in the schedule a/);
+    assert.match(refused.err, /still runs the schedule a/);
     assert.doesNotMatch((report + refused.err).replaceAll('\n', ''), /[^ -~]/);
     stopping.abort();
     await scheduled;
     await waitUntil(async () => (await schedule.status())?.processes.length === 0, 'the process has left');
-    assert.equal((await run('trigger', name)).err, 'no process takes part; the run waits for one\n');
+    assert.equal((await run('trigger', name)).err, 'no process runs this schedule; the run waits for one\n');
     assert.match(await out('show', name), / no processes .*\n\nPLANNED.*\n20\S+Z +- +trigger +- +- +- +waiting\n/);
     assert.deepEqual([await out('destroy', name), await out('list')], [`destroyed ${shown}\n`, 'no schedules\n']);
   } finally {

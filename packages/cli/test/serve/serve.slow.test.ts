@@ -176,7 +176,7 @@ test('an error about an address names the setting, the address and what to do', 
       () => 'it listens',
       ({ message }: Error) => message,
     );
-  const advice = 'another process listens there already: stop that one, or take another port';
+  const advice = 'another process listens there already: stop that one, or choose another port';
   assert.equal(await refusal(used), `SERVER_ADDRESS: cannot listen on ${used}: ${advice}`);
   const unknown = 'SERVER_ADDRESS: cannot listen on host.invalid:1: this host is not known here: give a name';
   assert.ok((await refusal('host.invalid:1')).startsWith(unknown));

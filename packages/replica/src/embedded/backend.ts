@@ -245,7 +245,7 @@ export class MemberBackend implements Backend {
         } catch (error) {
           // A command cannot be encoded if, for example, its transactions are nested too deeply.
           throw error instanceof StoreCodecError
-            ? invalidArgument(`this is no command: ${error.message}`, error)
+            ? invalidArgument(`this is not a command: ${error.message}`, error)
             : error;
         }
       }),

@@ -167,7 +167,7 @@ function nameOf(argument: string, given: string): string {
 /** Hashes a password. Error messages omit the invalid value, which may be a secret. */
 async function hashOf(password: unknown): Promise<string> {
   if (typeof password !== 'string' || password === '') {
-    throw invalidArgument('password is not a text with at least one character');
+    throw invalidArgument('password must be a non-empty string');
   }
   try {
     return await hashPassword(password);

@@ -197,5 +197,5 @@ function unknownAfter(result: Result<Response>): Result<Response> {
   if (!result.ok && result.outcome === 'unknown') return result;
   const response = result.ok ? result.value : undefined;
   const reason = result.ok ? (response?.kind === 'error' ? storeError(response).message : '') : result.message;
-  return { ...outcomeUnknown, message: `${outcomeUnknown.message}; its repetition has failed: ${reason}` };
+  return { ...outcomeUnknown, message: `${outcomeUnknown.message}; the retry failed: ${reason}` };
 }

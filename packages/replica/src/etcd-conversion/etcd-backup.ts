@@ -141,7 +141,7 @@ function hex(value: number): string {
 async function checkedDigest(handle: FileHandle, bytes: number): Promise<Buffer> {
   const digest = await digestOf(handle, bytes);
   const { buffer } = await handle.read(Buffer.alloc(DIGEST_BYTES), 0, DIGEST_BYTES, bytes);
-  if (!digest.equals(buffer)) throw new EtcdFileError('its SHA-256 does not match: it is damaged or cut off');
+  if (!digest.equals(buffer)) throw new EtcdFileError('its SHA-256 does not match: it is damaged or truncated');
   return digest;
 }
 

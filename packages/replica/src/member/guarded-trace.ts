@@ -45,6 +45,9 @@ function warnOnce(): (error: unknown) => void {
     if (hasWarned) return;
     hasWarned = true;
     const reason = error instanceof Error ? (error.stack ?? error.message) : String(error);
-    process.emitWarning(`the trace of a Quorate member has thrown, the member goes on: ${reason}`, 'QuorateWarning');
+    process.emitWarning(
+      `the trace of a Quorate member threw an error, and the member keeps running: ${reason}`,
+      'QuorateWarning',
+    );
   };
 }

@@ -56,7 +56,7 @@ const STORE_ERRORS: Readonly<
   'key-too-long': ['key-too-long', 'the key is longer than the limit'],
   'value-too-long': ['value-too-long', 'the value is longer than the limit'],
   'too-many-keys': ['too-many-keys', 'the store has reached its limit of keys'],
-  'no-command': ['invalid-argument', 'this is no command'],
+  'no-command': ['invalid-argument', 'this is not a command'],
   'session-lost': ['outcome-unknown', "the cluster no longer knows the caller's session"],
   'result-not-kept': ['outcome-unknown', 'the write was applied, but its response was too large to keep'],
   'user-empty': ['permission-denied', 'user name is empty'],

@@ -45,7 +45,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     try {
       writeBackup(file, state, member);
       const place =
-        failures.length === 0 ? 'beside the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
+        failures.length === 0 ? 'next to the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
       const command = ['quorate', 'snapshot', 'restore', file, ...flags].map(shellWord).join(' ');
       return `${saved} is in a backup ${place}. If you need it, keep the member stopped, set aside anything in the directory, and run: ${command}`;
     } catch (error) {

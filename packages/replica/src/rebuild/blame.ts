@@ -91,7 +91,7 @@ export async function blame(evidence: Evidence): Promise<Blame | undefined> {
   const suspect = `${last.name} ${from(suspects.get(last))}`;
   if (unmatched === undefined) {
     if (suspects.size < fulls.length) return undefined;
-    return new Blame(`${suspect}, and no other full confirms it`, outvoted, conflicting, { file: last.name });
+    return new Blame(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, { file: last.name });
   }
   const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
   if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {

@@ -36,7 +36,7 @@ export async function noteLatest(archive: Archive, latest: Rebuilt, newClusterId
     return [];
   } catch (error) {
     return [
-      `the restore could not be noted in the bucket (${messageOf(error)}), so nothing will tell of writes that the old cluster takes before the new one starts: make sure that it is stopped`,
+      `the restore could not be noted in the bucket (${messageOf(error)}), so nothing will report writes that the old cluster accepts before the new one starts: make sure that it is stopped`,
     ];
   }
 }

@@ -148,7 +148,7 @@ function beforeFirstFull({ fulls, runs }: Timeline): string[] {
 }
 
 function withoutFull(first: number, last: number): string {
-  return `no whole full leads to entries ${first} to ${last}, so their revisions cannot be restored`;
+  return `no intact full backup leads to entries ${first} to ${last}, so their revisions cannot be restored`;
 }
 
 /**

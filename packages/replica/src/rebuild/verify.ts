@@ -73,7 +73,7 @@ async function verifyAncestor(
   const { id, record, fulls, lastIndex } = timeline;
   const earlier = `the earlier timeline ${id}`;
   if (!fulls.some(isFinished))
-    return { isVerified: false, warnings: [`${earlier} has no full, so none of its moments can be restored`] };
+    return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
   // A forced cluster goes on from its disk, which may have entries that were never uploaded.
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,

@@ -256,7 +256,7 @@ class Recovery {
         'corrupt',
         path,
         reader.sizeBytes,
-        `the file is cut off, it had ${header.capacityBytes} bytes`,
+        `the file is truncated, it had ${header.capacityBytes} bytes`,
       );
     }
     this.#capacityBytes = reader.sizeBytes;

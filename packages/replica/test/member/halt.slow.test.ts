@@ -126,6 +126,9 @@ describe('a trace that throws', () => {
     await member.close();
     process.off('warning', onWarning);
     assert.deepEqual(warnings.length, 1);
-    assert.match(warnings[0]?.message ?? '', /the trace of a Quorate member has thrown, the member goes on/);
+    assert.match(
+      warnings[0]?.message ?? '',
+      /the trace of a Quorate member threw an error, and the member keeps running/,
+    );
   });
 });

@@ -279,7 +279,7 @@ test('a half-written pair leaves the old one in use, and a revoked certificate i
   await waitUntil(() => credentials.reloadFailures === 2);
   const refused = events.filter(({ name }) => name === 'certificates-refused').map(({ data }) => data['reason']);
   assert.deepEqual(
-    [refused.length, /cut off/.test(String(refused[0])), /does not belong/.test(String(refused[1]))],
+    [refused.length, /truncated/.test(String(refused[0])), /does not belong/.test(String(refused[1]))],
     [2, true, true],
   );
   writeFileSync(certFile, cert);

@@ -237,7 +237,7 @@ describe('verify', () => {
   it('does not pass a lone full of a leader that differs, until a later full confirms it', async () => {
     const history = await History.begin();
     await history.check(1);
-    await assert.rejects(verify(history.archive), { message: /member n1, .* no other full confirms it/ });
+    await assert.rejects(verify(history.archive), { message: /member n1, .* no other full backup confirms it/ });
     await history.full(2);
     assert.equal((await verify(history.archive)).fulls, 2);
   });
@@ -288,7 +288,10 @@ describe('verify', () => {
     await assert.rejects(verify(history.archive, { isWhole: true }), { file: early });
     const { files } = bucketOf(history);
     for (const name of files.keys()) if (name.startsWith(early.replace(/000000$/, ''))) files.delete(name);
-    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /no whole full leads to entries/);
+    assert.match(
+      (await verify(history.archive, { isWhole: true })).warnings.join(),
+      /no intact full backup leads to entries/,
+    );
   });
 
   it('warns of a lost oldest full whose only log file reaches the next full', async () => {
@@ -297,7 +300,10 @@ describe('verify', () => {
     await history.log(put('a', '1'), put('a', '2'));
     await history.full();
     bucketOf(history).files.delete(done);
-    assert.match((await verify(history.archive, { isWhole: true })).warnings.join(), /no whole full leads to entries/);
+    assert.match(
+      (await verify(history.archive, { isWhole: true })).warnings.join(),
+      /no intact full backup leads to entries/,
+    );
   });
 
   it('starts again if retention deletes its first full meanwhile', async (t) => {
@@ -322,7 +328,7 @@ describe('verify', () => {
     bucketOf(history).files.delete(done);
     assert.match(
       (await verify(history.archive, { isWhole: true })).warnings.join(),
-      /no whole full leads to entries 4 to 4/,
+      /no intact full backup leads to entries 4 to 4/,
     );
   });
 });

@@ -45,7 +45,7 @@ async function jwtOptions(text: string): Promise<JwtOptions> {
   };
   const ttl = given.get('ttl');
   const ttlMs = ttl === undefined ? JWT_TTL_MS : parseDurationMs(ttl);
-  if (ttlMs === undefined || ttlMs <= 0) throw new Error(`ttl=${ttl} is no duration such as 10m`);
+  if (ttlMs === undefined || ttlMs <= 0) throw new Error(`ttl=${ttl} is not a duration such as 10m`);
   const options = {
     method,
     publicKey: await keyOf('pub-key'),

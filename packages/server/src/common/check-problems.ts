@@ -16,7 +16,7 @@ export function checkProblems({ result, members, differing, stopped }: CheckStat
   return members
     .filter(({ id }) => differing.includes(id))
     .map((member) => ({
-      title: `${nameOf(member)} has other data than the majority`,
+      title: `${nameOf(member)} has data that differs from the majority's`,
       remedy:
         member.id === stopped
           ? `it is stopped for repair (${MEMBER_DIFFERS_PAGE})`

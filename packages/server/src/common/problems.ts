@@ -43,7 +43,7 @@ export function givingWayProblems(
     givesWay === undefined
       ? []
       : {
-          title: `${name} gives way to a second cluster, and serves no client`,
+          title: `${name} refuses clients because of a second cluster`,
           remedy: `${givesWay} (docs/operating/emergencies/second-cluster.md)`,
         },
   );
@@ -96,7 +96,7 @@ export function survivorRemark(best: MemberLogEnd | undefined, refusing: string 
   if (best === undefined) {
     return 'the member to keep cannot be named, because a release before 0.4.0 does not report the last term of its log';
   }
-  return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that answer`;
+  return `if the unreachable members are lost for good, keep ${best.name}: it has the newest log of those that respond`;
 }
 
 export const FASTER_DISK = 'use a faster volume, or take other load off it (docs/operating/monitoring.md)';

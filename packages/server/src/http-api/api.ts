@@ -268,7 +268,11 @@ export class HttpApi implements RequestHandler {
     if (this.runsAlone) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
     const { misplaced } = this.health;
     if (misplaced === undefined) return undefined;
-    return answers.jsonError(503, 'no-leader', `this member gives way to a second cluster: ${misplaced}`);
+    return answers.jsonError(
+      503,
+      'no-leader',
+      `this member refuses requests because of a second cluster: ${misplaced}`,
+    );
   }
 
   #withoutMember(): HttpResponse {

@@ -145,9 +145,9 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_WRONG_VERSION_NUMBER', 'it does not speak TLS'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'it needs a certificate'],
   ['INVALID_PURPOSE', 'its certificate is not for servers: its extended key usage lacks serverAuth'],
-  ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is of an unknown CA'],
-  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is of an unknown CA'],
-  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is of an unknown CA'],
+  ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is signed by an unknown CA'],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is signed by an unknown CA'],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is signed by an unknown CA'],
 ]);
 
 /**

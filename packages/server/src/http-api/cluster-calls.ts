@@ -109,7 +109,7 @@ export class ClusterRoutes {
     if (fields === undefined) return badRequest(excessIn(body) ?? 'the body is not a JSON object in UTF-8');
     const { name, peerAddress, clientAddress, promoteWhenCaughtUp } = fields;
     if (fields['peerUrls'] !== undefined) return this.#addByUrls(fields['peerUrls'], fields['isLearner']);
-    if (typeof name !== 'string' || name === '') return badRequest('name must be a text that is not empty');
+    if (typeof name !== 'string' || name === '') return badRequest('name must be a non-empty string');
     if (typeof peerAddress !== 'string' || peerAddress === '') return badRequest('peerAddress must be host:port');
     if (clientAddress !== undefined && typeof clientAddress !== 'string') {
       return badRequest('clientAddress must be host:port');

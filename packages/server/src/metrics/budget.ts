@@ -20,14 +20,14 @@ export const BUDGET_ROWS: readonly MetricRow<Budget>[] = [
   [
     'quorate_budget_refusals_total',
     'counter',
-    'Requests and watches refused for lack of room.',
+    'Requests and watches refused because the budget was full.',
     each('refusals'),
     ['resource'],
   ],
   [
     'quorate_budget_evictions_total',
     'counter',
-    'Requests, watches and connections ended to make room.',
+    'Requests, watches and connections ended to free part of the budget.',
     each('evictions'),
     ['resource'],
   ],

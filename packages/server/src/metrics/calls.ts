@@ -53,14 +53,14 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'grpc_server_started_total',
     'counter',
-    'Started calls, over gRPC and as JSON.',
+    'Started requests, over gRPC and as JSON.',
     byMethod((count) => count.started),
     CALL_LABELS,
   ],
   [
     'grpc_server_handled_total',
     'counter',
-    'Ended calls, over gRPC and as JSON, by code.',
+    'Completed requests, over gRPC and as JSON, by code.',
     ({ counts }) => counts.all().flatMap(handled),
     [...CALL_LABELS, 'grpc_code'],
   ],
@@ -81,7 +81,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'etcd_server_client_requests_total',
     'counter',
-    'Started calls, by whether they stream and by the version that the client sends.',
+    'Started requests, by whether they stream and by the version that the client sends.',
     ({ counts }) =>
       counts.versions.all().flatMap(({ version, unary, streams }) => [
         { value: unary, labels: { type: 'unary', client_api_version: version } },
@@ -117,7 +117,7 @@ export const CALL_ROWS: readonly MetricRow<CallStats>[] = [
   [
     'grpc_server_handling_seconds',
     'histogram',
-    'How long calls took, over gRPC and as JSON.',
+    'How long requests took, over gRPC and as JSON.',
     byMethod((count) =>
       together(count.succeeded.within(CALL_BOUNDS.handling), count.failed.within(CALL_BOUNDS.handling)),
     ),

@@ -19,7 +19,7 @@ export const CHECK_ROWS: readonly MetricRow<MemberReading>[] = [
   [
     'quorate_check_last_timestamp_seconds',
     'gauge',
-    'Date of the latest comparison. Absent before the first one, and at a lone member.',
+    'Date of the latest comparison. Absent before the first one, and in a cluster of one member.',
     ofLatest(({ dateMs }) => dateMs / 1000),
   ],
   [

@@ -35,7 +35,7 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
  * it exit: a supervisor would restart it until the other members happen to be down.
  */
 async function waitForOperator(clusterId: number, { log, signal, hasEtcdFlags }: StartingServer): Promise<never> {
-  const advice = `To join that cluster, ${hasEtcdFlags ? JOIN_AS_ETCD : JOIN}. To begin anew, stop that cluster and restart the member`;
+  const advice = `To join that cluster, ${hasEtcdFlags ? JOIN_AS_ETCD : JOIN}. To start a new cluster, stop that cluster and restart the member`;
   for (;;) {
     log.error({ clusterId }, `${DIALLED}. ${advice}`);
     await sleep(REMINDER_MS, undefined, { signal }).catch(() => signal.throwIfAborted());

@@ -11,7 +11,7 @@ import { syncDirectory } from './sync-directory.js';
 const GIVING_WAY_FILE = 'giving-way.json';
 const UNKNOWN: SecondCluster = {
   clusterId: ANY_CLUSTER,
-  reason: `this member gave way to a second cluster before its restart, and ${GIVING_WAY_FILE} cannot be read`,
+  reason: `this member refused clients because of a second cluster before its restart, and ${GIVING_WAY_FILE} cannot be read`,
   mustYield: true,
 };
 
@@ -45,7 +45,8 @@ export class GivingWay {
       this.#isUnsaved = false;
     } catch (error) {
       const fields = { file: this.#file, reason: String(error) };
-      if (!this.#isUnsaved) this.#log.warn(fields, 'could not record whether this member gives way');
+      if (!this.#isUnsaved)
+        this.#log.warn(fields, 'could not record whether this member refuses clients because of a second cluster');
       this.#isUnsaved = true;
     }
   }

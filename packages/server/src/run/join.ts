@@ -61,7 +61,7 @@ const WAIT_FOR_OTHERS_MS = 5000;
 
 const LONE_FOUNDING =
   'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
-  'empty its data directory and start it again beside them. QUORATE_EXPECT prevents this';
+  'empty its data directory and restart it when they are reachable. QUORATE_EXPECT prevents this';
 
 const RESTORE_NEEDS_ALL =
   'a restore from the backup needs all members at the join addresses, because one that is down may have newer data: start them. ' +

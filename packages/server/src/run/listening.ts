@@ -30,9 +30,9 @@ export async function listenForClients(
 const UNKNOWN_HOST =
   'this host is not known here: give a name or an address of this machine, or 0.0.0.0 for every interface';
 const LISTEN_ADVICE: Readonly<Record<string, string>> = {
-  EADDRINUSE: 'another process listens there already: stop that one, or take another port',
+  EADDRINUSE: 'another process listens there already: stop that one, or choose another port',
   EADDRNOTAVAIL: 'this machine does not have that address: give one that it has, or 0.0.0.0 for every interface',
-  EACCES: 'permission denied: take a port from 1024, or allow this process the lower ones',
+  EACCES: 'permission denied: choose a port from 1024 up, or allow this process to bind lower ports',
   ENOTFOUND: UNKNOWN_HOST,
   EAI_AGAIN: UNKNOWN_HOST,
 };

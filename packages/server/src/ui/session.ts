@@ -23,7 +23,7 @@ const FOR_ANYBODY = { needs: 'nobody', purpose: 'status' } as const;
 /** An error does not repeat the value, which may be a password. */
 function secret(name: string, value: unknown): string {
   if (typeof value === 'string') return value;
-  throw invalid(`${name} is no string`);
+  throw invalid(`${name} is not a string`);
 }
 
 export const SESSION_CALLS: PageCallTable<SessionCalls, SessionContext> = {

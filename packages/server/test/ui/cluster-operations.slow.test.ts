@@ -49,7 +49,7 @@ test('the overview lists the problems of operations, and only present ones chang
   const { id } = reports.status();
   const members = [{ id, name: 'node1', result: 'different', hash: 1 }] as const;
   const check = { result: 'different', index: 1, revision: 1, dateMs: 1, members, differing: [id] } as const;
-  assert.match(verdict({ check }), /^degraded; checks: node1 has other data/);
+  assert.match(verdict({ check }), /^degraded; checks: node1 has data that differs/);
   assert.equal(verdict({ check: { ...check, differing: [] } }), 'healthy');
   const diskHang = { operation: 'sync', milliseconds: 12_000 };
   assert.match(verdict({}, { diskHang }), /^degraded; .*the disk of node1 hangs$/);

@@ -168,7 +168,7 @@ test('keys that no recipe has written disturb no list', async (t) => {
   for (let byte = 0; byte < 40; byte += 1)
     await store.kv.put(Buffer.from([...Buffer.from('q/failed/'), 0xff, 0x80 + byte]), '');
   const [job, other] = (await page.call('jobs', { queue: 'q', state: 'failed' })).rows;
-  assert.deepEqual([job.id, job.error, other], ['deep', 'the stored error is no text', undefined]);
+  assert.deepEqual([job.id, job.error, other], ['deep', 'the stored error is not a string', undefined]);
   let after: string | undefined;
   let calls = 0;
   const seenRevision = store.door.header.revision;

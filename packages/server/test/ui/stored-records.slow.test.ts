@@ -78,9 +78,9 @@ test('a key that is no name is left out of the queues, and bad workers and jobs 
   await store.kv.put('q/.queue/workers/2', 'null');
   const shown = await page.call('queue', { name: 'q' });
   assert.deepEqual([shown.workers, shown.queue.waiting], [[{ process: 'p' }], 1]);
-  assert.match(shown.queue.problem, /no record of a worker/);
+  assert.match(shown.queue.problem, /not the record of a worker/);
   await store.kv.put('q/.queue/workers/3', HEAVY);
-  assert.match((await page.call('queue', { name: 'q' })).queue.problem, /no record of a worker/);
+  assert.match((await page.call('queue', { name: 'q' })).queue.problem, /not the record of a worker/);
 
   await store.kv.put('q/failed/', 'no id');
   await store.kv.put('q/failed/fields', `{"value":1,"failures":1,"more":${HEAVY}}`);

@@ -13,7 +13,7 @@ const mapped = readdirSync(PROGRAMS)
   .map((file) => file.slice(0, -'.map'.length));
 
 test('the programs and the libraries lead to the line of the TypeScript source', () => {
-  const text = 'was lost while the work went on';
+  const text = 'was lost while its callback was running';
   const source = 'packages/api/src/recipes/lock.ts';
   const lineIn = (code: string): number => code.split('\n').findIndex((line) => line.includes(text));
   const bundles = mapped.filter((file) => read(file, PROGRAMS).includes(text));

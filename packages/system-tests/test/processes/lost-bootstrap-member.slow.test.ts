@@ -26,7 +26,7 @@ it('a bootstrap member that lost its directory waits for the others, bootstraps 
     expectStatus(probe, 503);
     assert.match(probe.kind === 'answer' ? probe.body : '', /own_cluster failed/);
     const { out } = await quorate(['status', '-e', founder.address]);
-    assert.match(out, /^node1 gives way to a second cluster, and serves no client: node1 is a cluster of its own/m);
+    assert.match(out, /^node1 refuses clients because of a second cluster: node1 is a cluster of its own/m);
     // The bootstrap member's log tells the operator to restart it with an empty data directory. Check that this advice works.
     await founder.kill('SIGTERM');
     founder.wipe();

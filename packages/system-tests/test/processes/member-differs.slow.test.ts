@@ -44,8 +44,8 @@ test('the runbook for a member that differs needs only quorate', WITH_SHELL, asy
     await raiseAlarm();
     assert.equal((await alarmStep(1)).match(/^saved /gm)?.length, 3);
     await alarmStep(2);
-    await checkSays(1, 'node1 has other data');
-    assert.match(await alarmStep(3), /node1 has other data than the majority/);
+    await checkSays(1, 'node1 has data that differs');
+    assert.match(await alarmStep(3), /node1 has data that differs from the majority's/);
     assert.match(await alarmStep(4), /^ended the alarm CORRUPT/);
     await areSound();
     assert.match(await afterRepair(1), /all 3 members are equal/);

@@ -30,5 +30,5 @@ function explained(message: string, systemCode: string, root: string): string {
     return `a member must sync its files, which Node.js forbids under --permission: start without that flag, or run a server and use connect() (${message})`;
   }
   if (root === '' || !UNSUPPORTED.has(systemCode)) return message;
-  return `the file system of ${root} cannot keep a log, since it does not make data durable: use a directory on a local disk (${message})`;
+  return `the file system of ${root} cannot hold the log, because it does not support fsync: use a directory on a local disk (${message})`;
 }

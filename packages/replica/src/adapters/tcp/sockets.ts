@@ -36,7 +36,7 @@ export function parseAddress(address: string): HostPort {
   const host = match?.[1] ?? match?.[2];
   const port = Number(match?.[3]);
   if (host === undefined || !(port >= 1 && port <= 65_535)) {
-    throw new RangeError(`${JSON.stringify(address)} is not an address: host:port or [IPv6 address]:port is`);
+    throw new RangeError(`${JSON.stringify(address)} is not an address; allowed: host:port or [IPv6 address]:port`);
   }
   return { host, port };
 }

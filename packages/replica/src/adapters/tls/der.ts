@@ -27,7 +27,7 @@ export function elementsOf(der: Buffer): readonly Element[] {
     const start = at + 2 + lengthBytes;
     if (first === 0x80 || lengthBytes > 4 || start > der.length) throw new RangeError('this is not DER');
     const end = start + (lengthBytes === 0 ? first : der.readUIntBE(at + 2, lengthBytes));
-    if (end > der.length) throw new RangeError('the file is cut off');
+    if (end > der.length) throw new RangeError('the file is truncated');
     elements.push({ tag, body: der.subarray(start, end), whole: der.subarray(at, end) });
     at = end;
   }

@@ -11,17 +11,17 @@ const REASONS: ReadonlyMap<string, string> = new Map([
   ['ERR_SSL_SSLV3_ALERT_CERTIFICATE_UNKNOWN', REFUSED],
   ['ERR_SSL_SSLV3_ALERT_CERTIFICATE_EXPIRED', 'it says that the certificate of this side has expired'],
   ['ERR_SSL_TLSV13_ALERT_CERTIFICATE_REQUIRED', 'it needs a certificate'],
-  ['ERR_SSL_UNSUPPORTED_PROTOCOL', 'both sides have no version of TLS in common'],
-  ['ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION', 'both sides have no version of TLS in common'],
-  ['ERR_SSL_NO_SHARED_CIPHER', 'both sides have no cipher suite in common'],
+  ['ERR_SSL_UNSUPPORTED_PROTOCOL', 'the two sides have no TLS version in common'],
+  ['ERR_SSL_TLSV1_ALERT_PROTOCOL_VERSION', 'the two sides have no TLS version in common'],
+  ['ERR_SSL_NO_SHARED_CIPHER', 'the two sides have no cipher suite in common'],
   ['ERR_TLS_HANDSHAKE_TIMEOUT', 'it did not finish the handshake in time'],
   ['ERR_TLS_CERT_ALTNAME_INVALID', 'its certificate is for other names'],
   ['INVALID_PURPOSE', 'its certificate is not for servers: its extended key usage lacks serverAuth'],
   ['CERT_HAS_EXPIRED', 'its certificate has expired'],
-  ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is of an unknown CA'],
-  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'its certificate is of no CA'],
-  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is of an unknown CA'],
-  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is of an unknown CA'],
+  ['SELF_SIGNED_CERT_IN_CHAIN', 'its certificate is signed by an unknown CA'],
+  ['DEPTH_ZERO_SELF_SIGNED_CERT', 'its certificate is not signed by a CA'],
+  ['UNABLE_TO_GET_ISSUER_CERT_LOCALLY', 'its certificate is signed by an unknown CA'],
+  ['UNABLE_TO_VERIFY_LEAF_SIGNATURE', 'its certificate is signed by an unknown CA'],
 ]);
 
 const UNKNOWN_CA = 'its CA is not in the CA file, or an intermediate certificate is missing';
@@ -29,7 +29,7 @@ const UNKNOWN_CA = 'its CA is not in the CA file, or an intermediate certificate
 const CERTIFICATE_REASONS: ReadonlyMap<string, string> = new Map([
   ['INVALID_PURPOSE', 'it is not for clients: its key usage lacks clientAuth or digitalSignature'],
   ['CERT_HAS_EXPIRED', 'it has expired, or its CA has'],
-  ['CERT_NOT_YET_VALID', 'its validity has not begun: compare the clocks'],
+  ['CERT_NOT_YET_VALID', 'it is not valid yet: compare the clocks'],
   ['CERT_SIGNATURE_FAILURE', 'another CA of the same name has signed it'],
   ['DEPTH_ZERO_SELF_SIGNED_CERT', 'it is self-signed, and not in the CA file'],
   ['SELF_SIGNED_CERT_IN_CHAIN', UNKNOWN_CA],

@@ -27,7 +27,7 @@ export function readRevocations(file: Uint8Array): Revocations {
   const bytes = Buffer.from(file.buffer, file.byteOffset, file.length);
   const text = bytes.toString('latin1');
   const lists = [...text.matchAll(PEM)].map(([, body = '']) => Buffer.from(body, 'base64'));
-  if (lists.length !== text.split('-----BEGIN X509 CRL-----').length - 1) throw new RangeError('the file is cut off');
+  if (lists.length !== text.split('-----BEGIN X509 CRL-----').length - 1) throw new RangeError('the file is truncated');
   if (lists.length === 0 && bytes[0] !== SEQUENCE) throw notAList();
   return mergeRevocations((lists.length > 0 ? lists : [bytes]).map(readList));
 }
@@ -55,7 +55,7 @@ function serialAndIssuerOf(certificate: Uint8Array): { readonly serial: Element;
   const fields = signedFieldsOf(Buffer.from(certificate));
   // The serial number, the algorithm and the issuer follow the version, which is optional.
   const [serial, , issuer] = fields[0]?.tag === INTEGER ? fields : fields.slice(1);
-  if (serial === undefined || issuer === undefined) throw new RangeError('this is no certificate');
+  if (serial === undefined || issuer === undefined) throw new RangeError('this is not a certificate');
   return { serial, issuer };
 }
 
@@ -105,5 +105,5 @@ function timeOf({ tag, body }: Element): number {
 }
 
 function notAList(): RangeError {
-  return new RangeError('this is no revocation list in PEM or DER');
+  return new RangeError('this is not a revocation list in PEM or DER');
 }

@@ -159,7 +159,7 @@ function* claimDirectory(name: string, { disk, platform, random }: BootSeams): B
       throw new StartRefused(`the data directory has a snapshot but no identity: ${RESTORE_ADVICE}`);
     }
     if (/\p{Cc}/u.test(name)) {
-      throw new StartRefused(`a new member's name has no control characters: ${JSON.stringify(name)}`);
+      throw new StartRefused(`a new member's name must not contain control characters: ${JSON.stringify(name)}`);
     }
     const identity: Identity = { clusterId: 0, memberId: 0, name, instance: drawInstance(random) };
     yield written((done) => writeIdentity(disk, platform, identity, done));

@@ -73,7 +73,7 @@ const WAITING_FOR_OTHERS =
   'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
   'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER bootstraps one at once';
 const WAITING_FOR_REFUSING =
-  'a server at a listed peer address refuses to be asked, and may belong to a cluster: correct the certificates or the address, or stop ' +
+  'a server at a listed peer address refuses queries, and may belong to a cluster: correct the certificates or the address, or stop ' +
   'that server and restart this member';
 
 /** `hasBelonged` is true if the data directory records an earlier membership. After `refuse` the member may still join a cluster. */

@@ -60,7 +60,7 @@ export function judgeBootstrap(
   const answered = new Set([memberId, ...kin.map((view) => view.memberId)]).size;
   const quorum = majorityOf(size);
   if (answered >= size || (isLastCall && answered >= quorum)) return { kind: 'go', value: undefined };
-  return { kind: 'wait', reason: `${answered} of ${size} members are there, ${quorum} are needed` };
+  return { kind: 'wait', reason: `${answered} of ${size} members are up, ${quorum} are needed` };
 }
 
 export interface JoiningPlan {
@@ -84,7 +84,7 @@ export function judgeJoining(
 ): BootstrapVerdict<Joining> {
   const informed = views.filter((view) => view.isMember && view.members.length > 0);
   const [first] = informed;
-  if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster answers' };
+  if (first === undefined) return { kind: 'wait', reason: 'no member of the cluster responds' };
   const other = informed.find((view) => view.clusterId !== first.clusterId);
   if (other !== undefined)
     return refuse(`cluster ID mismatch: ${memberIdText(first.clusterId)} and ${memberIdText(other.clusterId)}`);
@@ -99,7 +99,7 @@ export function judgeJoining(
   if (known !== undefined) return known;
   return isLastCall || informed.length >= plan.listed.length - 1
     ? { kind: 'go', value: found }
-    : { kind: 'wait', reason: 'not every member has answered' };
+    : { kind: 'wait', reason: 'not every member has responded' };
 }
 
 function judgeMember(memberId: MemberId, views: readonly PeerView[]): { kind: 'refuse'; reason: string } | undefined {

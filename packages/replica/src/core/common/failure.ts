@@ -69,7 +69,7 @@ export const stopping: Failure = failure('stopped', 'rejected', 'this member is 
 export const outcomeUnknown: Failure = failure(
   'outcome-unknown',
   'unknown',
-  'the leader was lost before it answered: the outcome is unknown',
+  'the leader was lost before it responded: the outcome is unknown',
 );
 
 /** The reason with which a member halts when a majority has another state. `detail` says how that was found, for the log. */

@@ -84,9 +84,9 @@ export class ClusterVersion {
     if (this.#versionMax < needed) older.push('this one');
     const remedies = [
       ...(older.length > 0 ? [`upgrade all members first (${older.join(', ')})`] : []),
-      ...(silent.length > 0 ? [`start or remove members that do not answer (${silent.join(', ')})`] : []),
+      ...(silent.length > 0 ? [`start or remove members that do not respond (${silent.join(', ')})`] : []),
     ];
-    return remedies.length > 0 ? remedies.join(', and ') : 'all members know it, so try again in a moment';
+    return remedies.length > 0 ? remedies.join(', and ') : 'all members support it, so try again in a moment';
   }
 
   /** Returns a reason to stop if this release does not support the cluster's version. */

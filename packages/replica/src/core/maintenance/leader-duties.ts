@@ -258,7 +258,7 @@ export class LeaderDuties {
         this.#owner.requests.wait(request);
         break;
       case 'full':
-        this.#owner.requests.end(request, failure('busy', 'rejected', 'too much is waiting to be committed'));
+        this.#owner.requests.end(request, failure('busy', 'rejected', 'too many writes are waiting to be committed'));
         break;
       case 'config-invalid':
         this.#owner.requests.end(
@@ -288,7 +288,7 @@ export class LeaderDuties {
       this.#handOvers.push(request);
       return;
     }
-    const reason = 'no other voter is up to take the leadership over';
+    const reason = 'no other voter is up to take over the leadership';
     const refusal = failure('configuration-refused', 'rejected', reason);
     this.#refuse(request, { failure: refusal, transient: 'new-leader' });
   }
@@ -303,7 +303,7 @@ export class LeaderDuties {
       const refusal = failure(
         'bad-transferee',
         'rejected',
-        `leadership cannot move: member ${memberIdText(target)} is no voter`,
+        `leadership cannot move: member ${memberIdText(target)} is not a voter`,
       );
       this.#owner.requests.end(request, refusal);
     } else if (this.#beginTransfer(target)) {

@@ -209,7 +209,7 @@ function isFull({ directory }: ClusterView): boolean {
 }
 
 function invalidUrls(urls: readonly string[]): Refused {
-  const message = `"${urls.join(',')}" are no peer URLs: http://host:port is expected, each once`;
+  const message = `"${urls.join(',')}" are not valid peer URLs: http://host:port is expected, each once`;
   return { kind: 'refused', failure: failure('invalid-argument', 'invalid', message), transient: false };
 }
 
@@ -325,7 +325,7 @@ function validate(request: AddRequest): Failure | undefined {
   if (overlong !== undefined) return failure('invalid-argument', 'invalid', overlong);
   // They would break out of a line of the log, or colour a terminal.
   if (/\p{Cc}/u.test(request.name)) {
-    return failure('invalid-argument', 'invalid', "a member's name has no control characters");
+    return failure('invalid-argument', 'invalid', "a member's name must not contain control characters");
   }
   const { peerAddress, clientAddress } = request;
   // One without a client address tells it when it comes.

@@ -51,7 +51,11 @@ const PASSED = success(undefined);
 // All refusals have the code `no-leader`, because clients answer that code by trying another member.
 const BEHIND = failure('no-leader', 'rejected', 'this member has not caught up with its cluster since it started');
 const UNPROTECTED = failure('no-leader', 'rejected', 'this member serves no client until authentication is enabled');
-const YIELDING = failure('no-leader', 'rejected', 'this member gives way to a second cluster: /readyz says why');
+const YIELDING = failure(
+  'no-leader',
+  'rejected',
+  'this member refuses clients because of a second cluster: see /readyz',
+);
 
 export class ClientGate {
   readonly #door: GatedDoor;

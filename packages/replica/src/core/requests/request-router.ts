@@ -62,7 +62,7 @@ import {
 import { NEVER, PENDING, TakenRequests } from './taken-requests.js';
 
 const notLeader: Failure = failure(REPLY_REASONS.notLeader, 'rejected', 'this member is no longer the leader');
-const tooMuchPending: Failure = failure('busy', 'rejected', 'too much is waiting to be committed');
+const tooMuchPending: Failure = failure('busy', 'rejected', 'too many writes are waiting to be committed');
 const NO_BYTES = new Uint8Array(0);
 /**
  * Election timeouts to wait for the reply to a forwarded request. After this time, the member asks the leader for the request's status,
@@ -192,7 +192,7 @@ export class RequestRouter {
   #receiveCommand(from: MemberId, requestId: number, kind: ForwardKind, payload: Uint8Array): void {
     // Validate before proposing: the sender may run another release, and an invalid entry would stay in the log permanently.
     if (!this.#isCommand(payload)) {
-      this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is no command'));
+      this.#refuse(from, requestId, failure('invalid-argument', 'invalid', 'this is not a command'));
       return;
     }
     const isFollowed = kind === 'followed' && this.#keepsUp(from);

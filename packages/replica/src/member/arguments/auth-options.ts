@@ -40,7 +40,7 @@ function secret<T>(allowed: string, isOf: (value: unknown) => boolean, check: Ch
   };
 }
 
-const FILLED = 'a text with at least one character';
+const FILLED = 'a non-empty string';
 const isFilled = (value: unknown): boolean => typeof value === 'string' && value !== '';
 const filled = checks.kind<string>(FILLED, isFilled);
 const password = secret(FILLED, isFilled, filled);

@@ -182,6 +182,6 @@ export function commandOf(given: unknown): Command {
   } catch (error) {
     if (error instanceof QuorateError) throw error;
     // The command cannot be encoded. Examples: a transaction that contains itself, or `limits` on an operation that takes no limits.
-    throw invalidArgument(`this is no command: ${messageOf(error)}`, error);
+    throw invalidArgument(`this is not a command: ${messageOf(error)}`, error);
   }
 }

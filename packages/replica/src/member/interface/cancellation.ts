@@ -21,5 +21,5 @@ export function until<T>(signal: AbortSignal | undefined, outcomeOnAbort: Outcom
 }
 
 function cancelled(signal: AbortSignal, outcome: Outcome): QuorateError {
-  return new QuorateError('cancelled', outcome, 'the caller has ended this call', { cause: signal.reason });
+  return new QuorateError('cancelled', outcome, 'the caller aborted this call', { cause: signal.reason });
 }

@@ -141,7 +141,7 @@ export class FileVerifier {
     if (bytes.length < SEGMENT_HEADER_BYTES) throw new WalError('corrupt', path, 0, 'segment header cut off');
     const header = decodeSegmentHeader(nodePlatform, bytes, path, { ...this.#options, sequence });
     if (sizeBytes >= header.capacityBytes) return header;
-    throw new WalError('corrupt', path, sizeBytes, `the file is cut off, it had ${header.capacityBytes} bytes`);
+    throw new WalError('corrupt', path, sizeBytes, `the file is truncated, it had ${header.capacityBytes} bytes`);
   }
 
   async #read(path: string, offset: number, length: number): Promise<Piece> {

@@ -116,7 +116,7 @@ async function askOnce(pending: PendingRepair, options: AskingOptions): Promise<
   }
   const hasResponded = problems.includes(undefined);
   return hasResponded
-    ? { ...refusal, message: `the other members are no majority with a leader (${refusal.message})` }
+    ? { ...refusal, message: `the other members have no quorum with a leader (${refusal.message})` }
     : refusal;
 }
 

@@ -67,7 +67,7 @@ export interface RestoreResult {
 }
 
 const DIGEST_MISSING =
-  "the SHA-256 at its end is missing: the file is cut off, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
+  "the SHA-256 at its end is missing: the file is truncated, or not a backup but a member's own snapshot (requireDigest: false accepts that)";
 /** Names of the files and directories that restore() creates. */
 const WRITTEN = [ETCD_GUARD_FILE, SNAPSHOT_DIRECTORY, WAL_DIRECTORY, IDENTITY_FILE, `${IDENTITY_FILE}.tmp`];
 const DIGEST_DIGITS = 8;

@@ -95,7 +95,7 @@ async function refuseIfDialled(findCaller: () => Promise<CallingPeer | undefined
   if ((await findCaller()) === undefined) return;
   throw new StartRefused(
     'the data directory is empty, but a running cluster dials this peer address, so this member bootstraps no second one. ' +
-      'To join that cluster, open the member with the option join. To begin anew, stop that cluster first',
+      'To join that cluster, open the member with the option join. To start a new cluster, stop that cluster first',
   );
 }
 

@@ -29,8 +29,8 @@ const UNRESTORED =
   'docs/operating/emergencies/everything-lost.md';
 /** Milliseconds for which the status repeats that warning, which a first start gets too. */
 const UNRESTORED_MS = 3_600_000;
-const OUT_OF_TIME = 'the time for stopping is over';
-const NO_MAJORITY = 'only a leader with a majority can go on with the backup';
+const OUT_OF_TIME = 'the shutdown timeout has passed';
+const NO_MAJORITY = 'only a leader with a majority can continue the backup';
 
 const NOTHING: UploadProgress = { state: 'starting', uploadedIndex: 0, logIndex: 0, settledIndex: 0 };
 

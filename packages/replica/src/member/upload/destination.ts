@@ -93,7 +93,7 @@ export function destinationWarning({ start, replica, ids }: MemberContext, earli
   const { missedMs, wasShort } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
   if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
-    return `the prefix lacked this cluster's backup, so the leader began it anew: mount the backup's disk, or restart ${name} if the URL is new`;
+    return `the prefix lacked this cluster's backup, so the leader started a new one: mount the backup's disk, or restart ${name} if the URL is new`;
   if (wasShort !== true) return undefined;
   return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
 }

@@ -34,7 +34,7 @@ export async function uploadFull(
     const parts = new Parts(context, { timeline: timeline.id, writer, index: moment.index }, state.bytesEstimate);
     const stateHash = await serialise(context, state, parts);
     if (stateHash === undefined || replica.quarantine.isStateSuspect)
-      throw new Error('a full backup was given up, because it took too long or its state came into doubt');
+      throw new Error('a full backup was abandoned, because it took too long or its state came into doubt');
     const { term } = state.metadata;
     const record = { ...moment, timeline, writer, leadership, term, clusterVersion, stateHash, parts: parts.stored };
     await context.put(await archive.sealDone(record));

@@ -161,7 +161,7 @@ describe('a disk on other systems', () => {
       const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
       try {
         await assert.rejects(open({ dir }), (error: Error) => {
-          assert.match(error.message, /the file system of \S+ cannot keep a log.*local disk.*EINVAL/);
+          assert.match(error.message, /the file system of \S+ cannot hold the log.*local disk.*EINVAL/);
           assert.ok(error.message.includes(fs.realpathSync(dir)));
           return true;
         });

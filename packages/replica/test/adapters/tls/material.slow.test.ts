@@ -18,7 +18,7 @@ test('an unusable file is named with its cause', async (t) => {
     ['keyFile', privateKey.export({ ...PEM, ...secret }), 'the key has a passphrase: remove it with "openssl pkey'],
     ['keyFile', privateKey.export({ ...PEM, type: 'sec1', ...secret }), 'the key has a passphrase'],
     ['keyFile', privateKey.export({ type: 'pkcs8', format: 'der' }), 'it is in DER'],
-    ['keyFile', key.slice(0, 100), 'the key is cut off or damaged'],
+    ['keyFile', key.slice(0, 100), 'the key is truncated or damaged'],
     ['keyFile', cert, 'it holds a certificate in place of a key'],
     ['keyFile', '', 'it holds no private key in PEM'],
     ['certFile', new X509Certificate(cert).raw, 'it is in DER'],
@@ -26,8 +26,8 @@ test('an unusable file is named with its cause', async (t) => {
     ['certFile', key, 'it holds a private key in place of a certificate'],
     ['caFile', new X509Certificate(ca.pair.cert).raw, 'it is in DER'],
     ['caFile', cert.replace(/\n.{8}/, '\n'), 'a certificate in it is damaged'],
-    ['crlFile', cert, 'this is no revocation list'],
-    ['optionalCrlFile', list + list.slice(0, 100), 'the file is cut off'],
+    ['crlFile', cert, 'this is not a revocation list'],
+    ['optionalCrlFile', list + list.slice(0, 100), 'the file is truncated'],
   ];
   for (const [option, content, cause] of rows) {
     const file = ca.write('given', '');

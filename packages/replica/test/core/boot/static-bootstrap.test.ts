@@ -57,7 +57,7 @@ describe('a bootstrap member', () => {
 
   it('waits without limit while it is alone', () => {
     const verdict = judgeBootstrap(plan, [], true);
-    assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are there, 2 are needed' });
+    assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
   });
 
   it('may start after the others, if it never ran', () => {

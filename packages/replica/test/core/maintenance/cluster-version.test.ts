@@ -131,7 +131,7 @@ describe('a store command', () => {
     expect(one, `upgrade all members first (${nameOf(three)})`);
     three.kill();
     cluster.run(10_000);
-    expect(one, `start or remove members that do not answer (${nameOf(three)})`);
+    expect(one, `start or remove members that do not respond (${nameOf(three)})`);
   });
 
   it('waits for the version if all members know it, and fails if its member stops meanwhile', () => {

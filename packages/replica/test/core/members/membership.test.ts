@@ -152,7 +152,10 @@ describe('planAdd', () => {
   for (const name of ['a\nb', '\u001b[31mred']) {
     it(`refuses the name ${JSON.stringify(name)}`, () => {
       const plan = planAdd(cluster(), request({ name }), NEW_ID);
-      assert.equal(plan.kind === 'refused' && plan.failure.message, "a member's name has no control characters");
+      assert.equal(
+        plan.kind === 'refused' && plan.failure.message,
+        "a member's name must not contain control characters",
+      );
     });
   }
 

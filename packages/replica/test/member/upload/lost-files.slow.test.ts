@@ -192,5 +192,5 @@ test('a member at the wrong place warns again after another has led at the right
   };
   for (const member of [wrong, right, wrong]) await lead(member);
   await backed.write(2, 1_500);
-  assert.match(backed.status().warning ?? '', /began it anew/);
+  assert.match(backed.status().warning ?? '', /started a new one/);
 });

@@ -107,7 +107,7 @@ function unreachableProblems(members: readonly MemberView[], self: string): read
 function memberProblem({ name, contact, lag = 0, figures }: MemberView): Problem | undefined {
   if (contact === 'silent') {
     return warning(
-      `${name} is connected, but does not answer`,
+      `${name} is connected, but does not respond`,
       'its process is paused or overloaded, or the network drops packets. Look at its machine and its log, and restart it if it hangs',
     );
   }

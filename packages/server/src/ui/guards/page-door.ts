@@ -19,7 +19,7 @@ export interface DoorRules {
 }
 
 export const NO_WRITES: CallError = new CallError(403, 'read-only', 'this call may not change anything');
-const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no room for this change');
+const AUDIT_FULL = failure('busy', 'rejected', 'the audit log has no space for this change');
 
 export class PageDoor extends UserDoor {
   readonly #rules: DoorRules;

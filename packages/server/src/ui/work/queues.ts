@@ -70,7 +70,7 @@ export async function showQueue({ name }: RequestOf<'queue'>, context: PageCallC
   const read = workerRecordsOf(boundedStore(context, WORKERS_BYTES_MAX), new QueueKeys(name), { signal });
   const records = await unlessBad(read, () => [undefined]);
   const workers = records.filter((worker) => worker !== undefined).slice(0, WORKERS_MAX);
-  const problem = `a value below ${name}/.queue/workers/ is too large or is no record of a worker`;
+  const problem = `a value below ${name}/.queue/workers/ is too large or is not the record of a worker`;
   return {
     queue: records.includes(undefined) ? { problem, ...queue } : queue,
     revision,

@@ -50,8 +50,8 @@ function wordingOf(kind: Kind, { overview, member }: Props): Wording {
     action: `Make ${name} the leader`,
     cost: [
       `${leader} holds new writes back, sends ${name} ${lag === 0 ? 'its latest entries' : `the ${formatCount(lag, 'entry', 'entries')} that it lacks`}, and lets it start an election. Writes usually wait for a few round trips and disk syncs.`,
-      'No acknowledged write is lost, and watches and leases go on.',
-      `If ${name} does not take over within an election timeout, ${leader} goes on leading.`,
+      'No acknowledged write is lost, and watches and leases continue.',
+      `If ${name} does not take over within an election timeout, ${leader} remains the leader.`,
     ],
     done: `${name} is the leader`,
   };
@@ -80,7 +80,7 @@ export function RaiseButton({ overview, member, small }: Props & { readonly smal
       kind={small ? 'quiet' : undefined}
       small={small}
       writes
-      disabled={obstacleOf(overview) ?? (isAway && `${member.name} does not answer.`)}
+      disabled={obstacleOf(overview) ?? (isAway && `${member.name} does not respond.`)}
       onClick={() => ask(member.isVoter ? 'transfer-leadership' : 'promote', member)}
     >
       {member.isVoter ? 'Make leader' : 'Promote'}

@@ -129,7 +129,7 @@ const NO_DETAILS = {
   answering: '',
   asked: 'Its first report is on the way.',
   older: 'It speaks the protocol of a release before 0.5.0, which has no reports.',
-  silent: 'It is connected, but does not answer.',
+  silent: 'It is connected, but does not respond.',
   unreachable: 'The member that serves this page has no connection to it.',
 } as const;
 

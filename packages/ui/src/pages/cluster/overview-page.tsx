@@ -41,7 +41,7 @@ function Headline({ overview }: { readonly overview: Overview }): VNode {
           </strong>{' '}
           {isUp
             ? healthSentence(overview)
-            : `${nameOf(overview, selfId)} serves this page, and does not answer. The other members may be well.`}
+            : `${nameOf(overview, selfId)} serves this page, and does not respond. The other members may be healthy.`}
         </p>
         <p class="facts-line muted">{facts.map((fact) => fact && <span key={fact}>{fact}</span>)}</p>
       </div>

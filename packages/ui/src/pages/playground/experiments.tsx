@@ -50,7 +50,7 @@ const EXPERIMENTS: readonly Experiment[] = [
   },
   {
     title: 'Lose the majority',
-    question: 'The leader survives, but too few others do. Does it go on alone?',
+    question: 'The leader survives, but too few others do. Does it continue alone?',
     target: 'majority',
     kind: 'kill',
     verb: 'Kill',

@@ -131,7 +131,7 @@ function Problem({ schedule }: { readonly schedule: Schedule }): VNode | null {
   const title = interrupted ? (
     'A run has lost its process, and waits to be repeated.'
   ) : missedAt === undefined ? (
-    'No process takes part.'
+    'No process runs this schedule.'
   ) : (
     <>
       The run that was due <Time at={missedAt} /> has not happened.
