@@ -47,7 +47,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: The cluster counts on more members than there are
+          summary: The cluster lists more members than are running
           description: A member has gone without being removed, and counts towards the majority. Find it with `quorate status`, and remove it with `quorate member remove`.
       - alert: QuorateManyElections
         expr: increase(etcd_server_leader_changes_seen_total{job="quorate"}[15m]) >= 4
@@ -72,7 +72,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
-          description: At 100 % writes that add are refused. Compact the history, delete keys, or raise the memory limit and QUORATE_QUOTA_BYTES.
+          description: At 100 %, writes that add data are refused. Compact the history, delete keys, or raise the memory limit and QUORATE_QUOTA_BYTES.
       - alert: QuorateServerErrors
         expr: sum by (instance) (rate(quorate_http_requests_total{job="quorate",route!="/readyz",code=~"5.."}[5m])) > 1
         for: 10m
@@ -183,7 +183,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} keeps turning callers away for lack of {{ $labels.resource }}"
+          summary: "{{ $labels.instance }} keeps refusing requests for lack of {{ $labels.resource }}"
           description: The member's log names the limit, and `quorate top` the busiest callers. See "The budget" in docs/reference/limits.md.
       # Every member reports every queue. The label `queue` is missing if the scraper may not monitor. A paused queue has no ready jobs.
       - alert: QuorateQueueHasNoWorker

@@ -46,7 +46,7 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 
 {{- /* The leaving pods may have the only data. Empty pods that stay would no longer see them, and would bootstrap a new cluster. */ -}}
 {{- if and $wanted (lt $wanted $replicas) $status.replicas (not $status.readyReplicas) -}}
-{{- fail (printf "No pod is ready, so no member can be removed: replicaCount=%d would bring no majority back, and could start an empty cluster. Repair the pods, or see \"Restore\" in docs/operating/kubernetes.md. If the release has never been ready, uninstall it and install it again" $wanted) -}}
+{{- fail (printf "No pod is ready, so no member can be removed: replicaCount=%d would not restore the quorum, and could bootstrap an empty cluster. Repair the pods, or see \"Restore\" in docs/operating/kubernetes.md. If the release has never been ready, uninstall it and install it again" $wanted) -}}
 {{- end -}}
 
 {{- /* A cluster without a majority has none to lose, and may need any other change to recover. */ -}}
@@ -80,7 +80,7 @@ Refuses upgrades that Kubernetes cannot carry out safely. Both guards take:
 {{- fail (printf "replicaCount=%d would leave no majority (not ready: %s). Wait until all pods are ready, or remove fewer pods" $wanted (join ", " $down)) -}}
 {{- end -}}
 {{- if and $leaving (or $restarts (and $isRestarting (lt $wanted $replicas))) -}}
-{{- fail (printf "Pods would restart while others leave, which can cost the majority. Upgrade with replicaCount=%d first, wait for `kubectl rollout status statefulset %s`, and then change only replicaCount. After a scale-down, wait until its pods are gone" $replicas $name) -}}
+{{- fail (printf "Pods would restart while others leave, which can lose the quorum. Upgrade with replicaCount=%d first, wait for `kubectl rollout status statefulset %s`, and then change only replicaCount. After a scale-down, wait until its pods are gone" $replicas $name) -}}
 {{- end -}}
 {{- end -}}
 {{- end -}}
