@@ -138,11 +138,11 @@ export class MemberWatch {
       const about = { name, id: memberIdText(id), peerAddress };
       if (known === undefined || known.count !== count) {
         this.#followers.set(id, { count, sinceMs: atMs, isLogged: false });
-        if (known?.isLogged === true) this.#log.info(about, 'a member responds again');
+        if (known?.isLogged === true) this.#log.info(about, 'a member answers again');
       } else if (id !== own && !known.isLogged && atMs - known.sinceMs >= silentMs) {
         this.#followers.set(id, { ...known, isLogged: true });
         const advice = 'check that it runs and can be reached; if it is lost for good, use quorate member remove';
-        this.#log.warn({ ...about, advice }, 'a member does not respond');
+        this.#log.warn({ ...about, advice }, 'a member does not answer');
       }
     }
   }

@@ -102,9 +102,9 @@ test('the leader reports a follower that does not answer, and its return', () =>
   scene.pass(9, 2, 3);
   scene.pass(30, 2);
   assert.equal(scene.lines[0]?.['name'], 'node3');
-  assert.deepEqual(scene.said(), ['warn: a member does not respond']);
+  assert.deepEqual(scene.said(), ['warn: a member does not answer']);
   scene.pass(9, 2, 3);
-  assert.deepEqual(scene.said(), ['info: a member responds again']);
+  assert.deepEqual(scene.said(), ['info: a member answers again']);
 });
 
 /** Lets time pass without a leader until the member logs the problem. Returns the log line's message and its advice to the operator. */
@@ -159,7 +159,7 @@ test('the leader reports a follower that sends, but acknowledges nothing', () =>
   const scene = new Scene();
   scene.unacknowledged = { 3: 0 };
   scene.pass(30, 2, 3);
-  assert.deepEqual(scene.said(), ['warn: a member does not respond']);
+  assert.deepEqual(scene.said(), ['warn: a member does not answer']);
 });
 
 test('a member that reaches the others one way only blames neither disks nor a lost majority', async () => {

@@ -49,7 +49,7 @@ export function assemble(
   etcdOptions: EtcdOptions | undefined,
 ): Assembled {
   const metrics = new Metrics(() => opened.member);
-  const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while handling a request');
+  const onFault = (error: unknown): void => log.error({ err: error }, 'internal error while answering a request');
   metrics.addQueues(new QueueSampler(() => opened.member?.door, onFault));
   metrics.addCertificates(tls);
   const admission = new Admission({
