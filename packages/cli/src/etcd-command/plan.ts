@@ -261,7 +261,7 @@ function requireMeaning(reader: EtcdFlagReader, hasData: boolean): void {
     reader.invalid(
       'name',
       'a name without control characters',
-      `--name is ${JSON.stringify(ownName)}: a member's name has no control characters`,
+      `--name is ${JSON.stringify(ownName)}: a member's name must not contain control characters`,
     );
   }
   for (const name of ['name', 'data-dir', 'initial-cluster-token']) {

@@ -79,7 +79,7 @@ const CAUSES: Readonly<Record<string, string>> = {
   BAD_SCALAR_START: 'a value that needs quotes',
   BLOCK_AS_IMPLICIT_KEY: 'two keys on one line, or wrong indentation',
   MISSING_CHAR: 'a missing quote, bracket, comma, colon or space',
-  MULTILINE_IMPLICIT_KEY: 'a key without a colon and a space behind it',
+  MULTILINE_IMPLICIT_KEY: 'a key without a colon and a space after it',
   TAB_AS_INDENT: 'a tab as indentation',
 };
 

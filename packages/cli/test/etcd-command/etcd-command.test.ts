@@ -327,7 +327,7 @@ it('lets the pages of other origins call only if --cors says so', () => {
 
 it('refuses a name with control characters, except for a member that already has it', () => {
   const env = { ETCD_NAME: 'a\x1b[31mb' };
-  assert.match(refused('', env), /--name is "a\\u001b\[31mb": a member's name has no control characters/);
+  assert.match(refused('', env), /--name is "a\\u001b\[31mb": a member's name must not contain control characters/);
   assert.ok(plan('', env, true).ok);
 });
 
