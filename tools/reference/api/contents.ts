@@ -89,7 +89,7 @@ export const PAGES: readonly Page[] = [
     name: 'client',
     entry: 'client',
     sections: {
-      'The client': ['Client'],
+      'The client': ['Client', 'CallOptions'],
       Membership: ['Client.cluster'],
       Maintenance: ['Client.maintenance'],
       'Users and roles': ['Client.auth'],

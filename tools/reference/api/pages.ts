@@ -7,8 +7,8 @@ import { Placement, type Section, type Topic } from './placement.js';
 import { briefRow, commentedValues, docsOf, headFacts, wrapped } from './signatures.js';
 import { simplify } from './simplify.js';
 
-/** Rows of the longest table that a page repeats for a similar type. */
-const REPEATED_ROWS_MAX = 20;
+/** Length of the longest list of field names that refers to an earlier table. */
+const NAMED_FIELDS_MAX = 20;
 
 /** Returns the generated block of each page, and the index of all exports. */
 export function apiBlocks(entries: readonly EntryPoint[]): ReadonlyMap<string, string> {
@@ -24,8 +24,8 @@ class Pages {
   readonly #places = new Map<Declaration | Member, Place>();
   /** The page that is being written, for relative links. */
   #page: Page | undefined;
-  /** The declarations with long tables on that page, so far. */
-  #longTables: Declaration[] = [];
+  /** The rows on that page so far, each with the declaration whose table has it. */
+  readonly #printedRows = new Map<string, Declaration>();
 
   constructor(placement: Placement) {
     this.#placement = placement;
@@ -55,7 +55,7 @@ class Pages {
 
   page(page: Page): string {
     this.#page = page;
-    this.#longTables = [];
+    this.#printedRows.clear();
     const sections = this.#sectionsOf(page);
     const contents = sections.map(({ title, topics }) => {
       const calls = topics.flatMap((topic) => this.#contentsOf(topic));
@@ -116,7 +116,6 @@ class Pages {
     if (member !== undefined) return this.#member('###', member);
     const { signatures, hasFixedMembers, base } = declaration;
     const members = this.#placement.membersOf(declaration);
-    const { fields, like } = this.#fieldsOf(declaration);
     const values = commentedValues(signatures);
     const head = hasFixedMembers || values.length > 0 ? docsOf(signatures) : this.#code(signatures, '');
     const types = hasFixedMembers ? '' : this.#types(signatures, declaration);
@@ -134,32 +133,35 @@ class Pages {
       head,
       facts.filter((fact) => fact !== '').join(' '),
       this.#example(declaration),
-      table(
-        ['field', 'type', 'description'],
-        fields.map((field) => this.#row(field)),
-      ),
-      like === undefined ? '' : `The other fields are as in ${this.#link(this.#nameOf(like), like)}.`,
+      this.#fields(declaration),
       table(['value', 'description'], values),
       ...members.filter((one) => isCall(declaration, one)).map((one) => this.#member('####', one)),
     );
   }
 
-  /** Returns the rows of a declaration's table. Leaves out the rows of an earlier long table, if the declaration has all its fields. */
-  #fieldsOf(declaration: Declaration): { readonly fields: readonly Member[]; readonly like?: Declaration } {
+  /** Returns a declaration's table of fields. A field that it shares with an earlier table of the page gets a link instead of a row. */
+  #fields(declaration: Declaration): string {
     const fields = this.#placement.membersOf(declaration).filter((one) => !isCall(declaration, one));
-    const like = this.#longTables.find(({ members }) =>
-      members.every(({ name }) => fields.some((one) => one.name === name)),
-    );
-    if (like !== undefined) {
-      return {
-        fields: fields.filter(
-          (one) => !like.members.some(({ name, owner }) => name === one.name && owner === one.owner),
-        ),
-        like,
-      };
+    const rows: (readonly string[])[] = [];
+    const shared = new Map<Declaration, string[]>();
+    for (const field of fields) {
+      const row = this.#row(field);
+      const key = [field.owner, ...row].join('\n');
+      const earlier = this.#printedRows.get(key);
+      if (earlier === undefined) {
+        this.#printedRows.set(key, declaration);
+        rows.push(row);
+      } else shared.set(earlier, [...(shared.get(earlier) ?? []), row[0] ?? '']);
     }
-    if (fields.length > REPEATED_ROWS_MAX) this.#longTables.push(declaration);
-    return { fields };
+    const references = [...shared].map(([earlier, names]) => {
+      const link = this.#link(this.#nameOf(earlier), earlier);
+      const hasAll = this.#placement.membersOf(earlier).every(({ name }) => fields.some((one) => one.name === name));
+      return hasAll && names.length > NAMED_FIELDS_MAX ? `the rest of ${link}` : `${names.join(', ')} as in ${link}`;
+    });
+    return paragraphs(
+      table(['field', 'type', 'description'], rows),
+      references.length === 0 ? '' : `${rows.length === 0 ? 'Fields' : 'Further fields'}: ${references.join('; ')}.`,
+    );
   }
 
   #member(level: string, member: Member): string {
@@ -206,10 +208,23 @@ class Pages {
     return [code(`${name}${isOptional ? '?' : ''}`), links.length === 0 ? type : linked, docsOf(signatures)];
   }
 
+  /** Points to the store's declaration of the same name, which is what most readers of a low-level `KeyValue` look for. */
+  #namesakeOf({ name }: Export): string {
+    const namesake = this.#placement.sections
+      .flatMap(({ page, topics }) => (page.name === 'store' ? topics : []))
+      .find(({ declaration, member }) => member === undefined && this.#nameOf(declaration) === name);
+    return namesake === undefined ? '' : `The store interface has its own ${this.#link(name, namesake.declaration)}.`;
+  }
+
   #rest(page: Page): string {
     const rest = page.rest === undefined ? [] : this.#placement.restOf(page);
     if (rest.length === 0) return '';
-    const rows = rest.filter((one) => !isMessage(one)).map(briefRow);
+    const rows = rest
+      .filter((one) => !isMessage(one))
+      .map((one) => {
+        const [head = '', description = ''] = briefRow(one);
+        return [head, `${description} ${this.#namesakeOf(one)}`.trim()];
+      });
     const messages = rest.filter(isMessage).map(({ name }) => code(name));
     return paragraphs(
       `## ${page.rest}`,
