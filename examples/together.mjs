@@ -8,7 +8,8 @@ import { open, StoreError } from 'quorate';
 import { connect } from 'quorate/client';
 
 const number = Number(process.argv[2] ?? 1);
-const cluster = (process.env.CLUSTER ?? 'localhost:21001,localhost:21002,localhost:21003').split(',');
+const addresses = process.env.CLUSTER ?? 'localhost:21001,localhost:21002,localhost:21003';
+const cluster = addresses.split(',');
 
 // The only line that knows where the store is.
 const store = process.env.STORE
@@ -50,7 +51,9 @@ async function report(leadership) {
   while (!leadership.signal.aborted) {
     const visits = await persistently(() => store.kv.get('together/visits'));
     // The store refuses this if another process leads by now.
-    await persistently(() => store.kv.put('together/report', `${visits?.value ?? 0} visits`, { fence: leadership }));
+    await persistently(() =>
+      store.kv.put('together/report', `${visits?.value ?? 0} visits`, { fence: leadership }),
+    );
     await new Promise((resolve) => setTimeout(resolve, pauseMs));
   }
 }

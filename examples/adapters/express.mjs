@@ -10,7 +10,9 @@ const secret = process.env.SESSION_SECRET ?? 'for development only';
 const app = express();
 
 app.use(rateLimit({ store: new RateLimitStore(store), limit: 2, windowMs: 60_000 }));
-app.use(session({ store: new SessionStore(store), secret, resave: false, saveUninitialized: false }));
+app.use(
+  session({ store: new SessionStore(store), secret, resave: false, saveUninitialized: false }),
+);
 app.get('/', (request, response) => {
   request.session.visits = (request.session.visits ?? 0) + 1;
   response.send(`visit ${request.session.visits}`);

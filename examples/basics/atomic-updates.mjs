@@ -6,5 +6,6 @@ console.log(await store.kv.increment('visits', { by: 5 })); // => 5
 console.log(String(await store.kv.append('log/today', 'started;'))); // => started;
 
 await store.kv.put('users/7', JSON.stringify({ name: 'Ada', phone: '555' }));
-console.log(await store.kv.merge('users/7', { city: 'Oslo', phone: null })); // => { name: 'Ada', city: 'Oslo' }
+const merged = await store.kv.merge('users/7', { city: 'Oslo', phone: null });
+console.log(merged); // => { name: 'Ada', city: 'Oslo' }
 await store.close();

@@ -4,8 +4,12 @@ const store = await open({ dir: './data' });
 await store.kv.put('accounts/a', '100');
 
 async function charge(tx, account, price) {
-  if (!Number.isSafeInteger(price) || price <= 0) throw new Error('the price must be a positive integer');
-  const left = await tx.update(store.value(account).json({ initial: 0 }), (balance) => balance - price);
+  if (!Number.isSafeInteger(price) || price <= 0)
+    throw new Error('the price must be a positive integer');
+  const left = await tx.update(
+    store.value(account).json({ initial: 0 }),
+    (balance) => balance - price,
+  );
   if (left < 0) throw new Error('not enough money');
   tx.do(op.increment('revenue', price)); // reads nothing, so checkouts do not conflict here
 }

@@ -9,8 +9,10 @@ type Order = z.infer<typeof Order>;
 
 const lastNumber = store.value('last-order', z.number(), { initial: 0 });
 const order = (id: string) => store.value(`orders/${id}`, Order);
-const byPayment = (payment: string) => `by-payment/${payment}`; // the unique index
-const byCustomer = (customer: string) => `by-customer/${encodeURIComponent(customer)}/`; // the secondary index
+// The unique index.
+const byPayment = (payment: string) => `by-payment/${payment}`;
+// The secondary index.
+const byCustomer = (customer: string) => `by-customer/${encodeURIComponent(customer)}/`;
 
 function place(fields: Order): Promise<string> {
   return store.transact(async (tx) => {
@@ -28,14 +30,20 @@ function place(fields: Order): Promise<string> {
 // The index and the orders are read at one revision, so they agree.
 function newest(customer: string, after?: string) {
   return store.transact(async (tx) => {
-    const { keyValues, more } = await tx.range({ prefix: byCustomer(customer), descending: true, limit: 2, after });
+    const { keyValues, more } = await tx.range({
+      prefix: byCustomer(customer),
+      descending: true,
+      limit: 2,
+      after,
+    });
     const orders = await tx.getMany(keyValues.map(({ value }) => order(String(value))));
     return { orders, next: more ? keyValues.at(-1)?.key.toString() : undefined };
   });
 }
 
 for (const payment of ['p1', 'p2', 'p3']) await place({ customer: 'ada', payment });
-console.log(await place({ customer: 'bob', payment: 'p2' }).catch(String)); // => Error: this payment has an order
+const refused = await place({ customer: 'bob', payment: 'p2' }).catch(String);
+console.log(refused); // => Error: this payment has an order
 
 const first = await newest('ada');
 console.log(first.orders.map((one) => one?.payment)); // => [ 'p3', 'p2' ]

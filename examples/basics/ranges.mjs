@@ -6,10 +6,16 @@ for (const name of ['ada', 'bob', 'eve']) await store.kv.put(`users/${name}`, 'a
 const { keyValues, count, more } = await store.kv.range({ prefix: 'users/', limit: 2 });
 console.log(keyValues.length, count, more); // => 2 3 true
 
-const page = await store.kv.range({ prefix: 'users/', descending: true, after: 'users/eve', limit: 1 });
+const page = await store.kv.range({
+  prefix: 'users/',
+  descending: true,
+  after: 'users/eve',
+  limit: 1,
+});
 console.log(String(page.keyValues[0].key)); // => users/bob
 
-for await (const { key } of store.kv.scan({ from: 'users/b', to: 'users/f' })) console.log(String(key));
+for await (const { key } of store.kv.scan({ from: 'users/b', to: 'users/f' }))
+  console.log(String(key));
 // => users/bob
 // => users/eve
 

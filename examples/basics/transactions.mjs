@@ -14,5 +14,6 @@ function register(name, id) {
 console.log((await register('ada', '7')).succeeded); // => true
 
 const { succeeded, results } = await register('ada', '8');
-if (results[0].kind === 'range') console.log(succeeded, String(results[0].keyValues[0].value)); // => false 7
+const [read] = results;
+if (read.kind === 'range') console.log(succeeded, String(read.keyValues[0].value)); // => false 7
 await store.close();

@@ -10,7 +10,8 @@ await store.kv.put('jobs/1', 'new');
 await store.kv.put('jobs/1', 'done');
 await store.kv.delete('jobs/1');
 
-for await (const { type, keyValue } of store.watch({ prefix: 'jobs/', startRevision: revision + 1 })) {
+const changes = store.watch({ prefix: 'jobs/', startRevision: revision + 1 });
+for await (const { type, keyValue } of changes) {
   if (type === 'delete') break;
   console.log(`${String(keyValue.key)} is ${String(keyValue.value)}`);
 }

@@ -5,7 +5,8 @@ import { inspectSnapshot, open, restore } from 'quorate';
 function* piecesOf(snapshot) {
   try {
     // Copy each piece, which is valid only until the next one.
-    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) yield Buffer.from(piece);
+    for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next())
+      yield Buffer.from(piece);
   } finally {
     snapshot.release();
   }
@@ -17,7 +18,12 @@ await pipeline(piecesOf(original.door.snapshot()), createWriteStream('./data.bac
 await original.close();
 
 console.log((await inspectSnapshot(createReadStream('./data.backup'))).keys); // => 1
-await restore({ source: createReadStream('./data.backup'), dir: './data-new', name: 'a', bumpRevision: 1_000_000 });
+await restore({
+  source: createReadStream('./data.backup'),
+  dir: './data-new',
+  name: 'a',
+  bumpRevision: 1_000_000,
+});
 
 const restored = await open({ dir: './data-new', name: 'a' });
 console.log(String((await restored.kv.get('greeting'))?.value)); // => hello

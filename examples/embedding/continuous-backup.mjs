@@ -2,7 +2,8 @@ import { mkdirSync, rmSync } from 'node:fs';
 import { pathToFileURL } from 'node:url';
 import { open } from 'quorate';
 
-// In production: { url: 's3://my-bucket/my-app', keyFile: './backup.key', s3: { region: 'eu-central-1' } }
+// In production:
+// { url: 's3://my-bucket/my-app', keyFile: './backup.key', s3: { region: 'eu-central-1' } }
 mkdirSync('./backup', { recursive: true });
 const backup = { url: pathToFileURL('./backup').href, intervalMs: 100 };
 

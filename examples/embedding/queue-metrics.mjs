@@ -3,8 +3,16 @@ import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
 const labelNames = ['queue'];
-const ready = new Gauge({ name: 'app_queue_ready_jobs', help: 'Jobs that could start now.', labelNames });
-const age = new Gauge({ name: 'app_queue_oldest_ready_seconds', help: 'Wait of the oldest of them.', labelNames });
+const ready = new Gauge({
+  name: 'app_queue_ready_jobs',
+  help: 'Jobs that could start now.',
+  labelNames,
+});
+const age = new Gauge({
+  name: 'app_queue_oldest_ready_seconds',
+  help: 'Wait of the oldest of them.',
+  labelNames,
+});
 
 /** Returns the body of your own /metrics. */
 async function metrics() {

@@ -4,7 +4,8 @@ const store = await open({
   dir: './data',
   auth: {
     rootPassword: 'a good password',
-    roles: [{ name: 'worker', permissions: [{ access: 'readwrite', prefix: 'jobs/' }] }], // or key, or from and to
+    // A permission has a prefix, a key, or from and to.
+    roles: [{ name: 'worker', permissions: [{ access: 'readwrite', prefix: 'jobs/' }] }],
     users: [{ name: 'anna', password: 'another password', roles: ['worker'] }],
   },
 });

@@ -12,7 +12,7 @@ await mails.work(
   async (job) => {
     if (job.attempt === 1) throw new Error('the mail server is down');
     await store.kv.put(`sent/${job.id}`, job.value.to, { fence: job });
-    console.log(`sent to ${job.value.to} at attempt ${job.attempt}`); // => sent to ada@example.com at attempt 2
+    console.log(`${job.value.to}, attempt ${job.attempt}`); // => ada@example.com, attempt 2
     stopping.abort();
   },
   { parallel: 4, signal: stopping.signal },

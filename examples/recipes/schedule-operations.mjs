@@ -1,7 +1,8 @@
 import { testStore } from 'quorate/testing';
 
 const store = testStore({ startDate: new Date('2030-01-01T12:00:00Z') });
-const billing = store.schedule('billing', '0 3 * * *', () => Promise.reject(new Error('no bank')), { onError() {} });
+const bill = () => Promise.reject(new Error('no bank'));
+const billing = store.schedule('billing', '0 3 * * *', bill, { onError() {} });
 await store.clock.advance(1_000);
 
 console.log(await store.schedules()); // => [ 'billing' ]

@@ -7,11 +7,18 @@ const RUNNING_PER_TENANT = 4;
 /** @param {import('quorate').AnyStore} store */
 export function webhooksOf(store) {
   /** @type {import('quorate').Queue<Webhook>} */
-  const queue = store.queue('webhooks', { timeoutMs: 10_000, attempts: 10, retryAfterMaxMs: 3_600_000 });
+  const queue = store.queue('webhooks', {
+    timeoutMs: 10_000,
+    attempts: 10,
+    retryAfterMaxMs: 3_600_000,
+  });
   const running = new Map(); // for each tenant, the number of its jobs that run in this process
 
   function send(tenant, url, event) {
-    return queue.add({ tenant, url, event, addedAt: store.clock.dateMs() }, { group: `${tenant} ${url}` });
+    return queue.add(
+      { tenant, url, event, addedAt: store.clock.dateMs() },
+      { group: `${tenant} ${url}` },
+    );
   }
 
   function deliver(post) {
@@ -21,7 +28,9 @@ export function webhooksOf(store) {
         if (count >= RUNNING_PER_TENANT) {
           // The job waits about as long as it has waited so far, so its pauses double.
           const pauseMs = Math.min(Math.max(store.clock.dateMs() - addedAt, 1_000), 300_000);
-          throw new JobError(`${tenant} is at its limit`, { postponeMs: Math.round(pauseMs * (0.5 + store.random())) });
+          throw new JobError(`${tenant} is at its limit`, {
+            postponeMs: Math.round(pauseMs * (0.5 + store.random())),
+          });
         }
         running.set(tenant, count + 1);
         try {
