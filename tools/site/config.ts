@@ -1,6 +1,7 @@
 /** The settings of VitePress. */
 import type { DefaultTheme, UserConfig } from 'vitepress';
 import { anchorOf } from '../reference/markdown.js';
+import { columnTitles, indentation, inlineCode } from './markup.js';
 import { sidebar } from './sidebar.js';
 
 /** Ranks the guide first, and the lists and the internals last. VitePress sends this function's text to the browser. */
@@ -22,8 +23,9 @@ export const config: UserConfig<DefaultTheme.Config> = {
     // The pages are GitHub's Markdown: headings get its anchors, and braces are plain text.
     anchor: { slugify: anchorOf },
     attrs: { disable: true },
-    config({ renderer, utils }) {
-      renderer.rules.code_inline = (tokens, at) => `<code v-pre>${utils.escapeHtml(tokens[at]?.content ?? '')}</code>`;
+    codeTransformers: [indentation],
+    config(markdown) {
+      markdown.use(inlineCode).use(columnTitles);
     },
   },
   vite: { build: { chunkSizeWarningLimit: 4_000 } },
