@@ -7,7 +7,7 @@ import { createInterface } from 'node:readline';
 import type { TestContext } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { installerEnvironment } from '@quorate/testkit/common/installer';
-import { screenshot, tabTest } from './harness.js';
+import { type Page, screenshot, tabTest } from './harness.js';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
 const SITE = path.join(ROOT, 'tools/site/dist/site');
@@ -16,6 +16,28 @@ const SEARCHES = {
   'lost quorum': '/docs/operating/emergencies/lost-majority.html',
   'change password': '/docs/guide/production.html#change-a-password',
 };
+/** The field's terms, each with a page that must be among the first three results. */
+const TERMS = {
+  mutex: 'guide/locks',
+  optimistic: 'guide/transactions',
+  contention: 'guide/transactions',
+  'hot key': 'guide/transactions',
+  'load shedding': 'guide/transactions',
+  idempotent: 'guide/transactions',
+  'dead letter': 'guide/queue-failures',
+  'at least once': 'guide/queues',
+  'graceful shutdown': 'guide/production',
+  RBAC: 'operating/users',
+  mTLS: 'operating/security',
+  'disaster recovery': 'operating/emergencies/README',
+};
+/** The source of the Helm chart's values is their reference. */
+const HELM_VALUES = 'values_yaml';
+const USERS_PAGES = new RegExp(`^index|^docs/(?!internals)|${HELM_VALUES}`);
+const DESK_PIXELS = 1400;
+const PHONE_PIXELS = 390;
+/** The narrowest cell in which a sentence can be read. */
+const CELL_PIXELS_MIN = 200;
 
 async function serve(t: TestContext): Promise<string> {
   const options = { cwd: ROOT, env: installerEnvironment() };
@@ -47,8 +69,52 @@ function deadLinks(): readonly string[] {
   );
 }
 
-tabTest('the site lists every page, has no dead link, and finds what readers search for', async ({ t, openUrl }) => {
-  const page = await openUrl(await serve(t));
+/**
+ * Returns what a reader cannot see in a window of this width: blocks that scroll sideways or end outside the window, and on a phone
+ * narrow cells. A phone may scroll code, except the Helm chart's values.
+ */
+async function layoutFaults(page: Page, width: number): Promise<readonly string[]> {
+  const files = filesIn(SITE, '.html').filter((file) => USERS_PAGES.test(file));
+  assert.ok(files.length > 50 && files.some((file) => file.includes(HELM_VALUES)), `only ${files.join(', ')}`);
+  await page.setViewportSize({ width, height: 900 });
+  // Each page's content replaces the open page's, which is several times as fast as loading it with its scripts.
+  return page.evaluate(`(async () => {
+    const isPhone = innerWidth === ${PHONE_PIXELS};
+    const faults = [];
+    for (const file of ${JSON.stringify(files)}) {
+      const html = await (await fetch('/' + file)).text();
+      const content = new DOMParser().parseFromString(html, 'text/html').querySelector('#VPContent');
+      document.querySelector('#VPContent').replaceWith(content);
+      await document.fonts.ready;
+      const report = (fault, { textContent }) => faults.push(file + ' at ${width} px, ' + fault + ': ' + textContent.slice(0, 60));
+      for (const block of content.querySelectorAll(isPhone && !file.includes('${HELM_VALUES}') ? 'table' : 'table, pre')) {
+        const isOutside = block.getBoundingClientRect().right > innerWidth + 1;
+        if (isOutside || block.scrollWidth > block.clientWidth + 1) report('cut off', block);
+      }
+      for (const cell of isPhone ? content.querySelectorAll('td') : []) {
+        if (cell.textContent.length > 40 && cell.clientWidth < ${CELL_PIXELS_MIN}) report('too narrow', cell);
+      }
+    }
+    return faults;
+  })()`);
+}
+
+/** Waits until Vue has taken over the static page, whose buttons do nothing until then. */
+async function hydrated(page: Page): Promise<void> {
+  await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
+}
+
+async function firstResults(page: Page, words: string): Promise<readonly string[]> {
+  await page.getByRole('searchbox').fill('');
+  await page.locator('#localsearch-item-0').waitFor({ state: 'detached' });
+  await page.getByRole('searchbox').fill(words);
+  await page.locator('#localsearch-item-0, .no-results').first().waitFor();
+  return page.evaluate('[...document.querySelectorAll("a.result")].slice(0, 3).map((one) => one.pathname)');
+}
+
+tabTest('the site lists every page, has no dead link, finds terms, and cuts nothing off', async ({ t, openUrl }) => {
+  const url = await serve(t);
+  const page = await openUrl(url);
   assert.deepEqual(deadLinks(), []);
   const sidebar = await page.locator('.VPSidebar').innerHTML();
   const unlisted = filesIn(path.join(ROOT, 'docs'), '.md').filter(
@@ -57,8 +123,7 @@ tabTest('the site lists every page, has no dead link, and finds what readers sea
   assert.deepEqual(unlisted, ['README.md']);
   await screenshot(page, 'manual');
 
-  // The button does nothing until Vue has taken over the static page.
-  await page.waitForFunction('document.querySelector("#app").__vue_app__ !== undefined');
+  await hydrated(page);
   for (const [words, address] of Object.entries(SEARCHES)) {
     await page.getByRole('button', { name: 'Search' }).click();
     await page.getByRole('searchbox').fill(words);
@@ -69,4 +134,15 @@ tabTest('the site lists every page, has no dead link, and finds what readers sea
     await page.waitForURL(({ pathname, hash }) => `${pathname}${hash}`.startsWith(address));
     await screenshot(page, `page for ${words}`);
   }
+
+  const faults: string[] = [];
+  await page.getByRole('button', { name: 'Search' }).click();
+  for (const [words, name] of Object.entries(TERMS)) {
+    const found = await firstResults(page, words);
+    if (!found.includes(`/docs/${name}.html`)) faults.push(`"${words}" finds [${found.join(', ')}], and not ${name}`);
+  }
+  const home = await openUrl(url);
+  await hydrated(home);
+  for (const width of [DESK_PIXELS, PHONE_PIXELS]) faults.push(...(await layoutFaults(home, width)));
+  assert.deepEqual(faults, []);
 });
