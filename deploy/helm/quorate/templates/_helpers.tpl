@@ -66,9 +66,9 @@ node without a zone label. The reused values of an older chart have no preset.
 {{- toYaml $affinity -}}
 {{- end -}}
 
-{{/* The settings that extraEnvVars and extraArgs give, as one text in the spelling of variables. */}}
+{{/* The settings that extraEnvVars and extraArgs give, as one text in the spelling of variables: --join-token becomes QUORATE_JOIN_TOKEN. */}}
 {{- define "quorate.extraSettings" -}}
-{{- list .Values.extraEnvVars .Values.extraArgs | toJson | upper | replace "-" "_" -}}
+{{- list .Values.extraEnvVars .Values.extraArgs | toJson | upper | replace "-" "_" | replace `"__` `"QUORATE_` -}}
 {{- end -}}
 
 {{/*
@@ -78,7 +78,7 @@ the chart, because the limit could be below that release's request or data.
 {{- define "quorate.resources" -}}
 {{- $resources := deepCopy (.Values.resources | default dict) -}}
 {{- $hasDefaultRequest := eq (toString ($resources.requests).memory) "256Mi" -}}
-{{- if and $hasDefaultRequest (not (contains "QUOTA_BYTES" (include "quorate.extraSettings" .))) -}}
+{{- if and $hasDefaultRequest (not (regexMatch `_QUOTA(_BYTES)?["=]` (include "quorate.extraSettings" .))) -}}
 {{- $resources = merge $resources (dict "limits" (dict "memory" "4352Mi")) -}}
 {{- end -}}
 {{- toYaml $resources -}}

@@ -124,6 +124,8 @@ helmTest('only a token of their own keeps the join token from members with users
     'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_PROOF,extraEnvVars[0].value=optional': '/auth/join-token',
     'extraArgs[0]=--quorate-join-token-proof=optional': '/auth/join-token',
     'extraArgs[0]=--quorate-join-token=the-token-of-all-members': undefined,
+    'extraArgs[0]=--join-token-proof=optional': '/auth/join-token',
+    'extraArgs[0]=--join-token=the-token-of-all-members': undefined,
     'extraEnvVars[0].name=QUORATE_JOIN_TOKEN_FILE,extraEnvVars[0].value=/mine': '/mine',
   };
   for (const [values, file] of Object.entries(files)) {
@@ -160,6 +162,8 @@ helmTest('members have a memory limit, unless the release sizes its memory itsel
     'resources.limits.memory=1Gi': '1Gi',
     'resources.requests.memory=8Gi': undefined,
     'extraArgs[0]=--quorate-quota-bytes=8000000000': undefined,
+    'extraArgs[0]=--quota=8GiB': undefined,
+    'extraArgs={--quota,8GiB}': undefined,
   };
   for (const [values, limit] of Object.entries(limits)) {
     await release.install('--set', values);
