@@ -55,8 +55,8 @@ function copyDeclarations(file: string, to: string, done: Set<string>): void {
 }
 
 /**
- * Minifies the code, but keeps the names of classes and functions, which errors and stack traces show. Each function and method still
- * begins a line, because Node.js prints the whole line at which an uncaught error was thrown.
+ * Minifies the code, but keeps the names of classes, functions and public methods, which errors and stack traces show. Each function and
+ * method still begins a line, because Node.js prints the whole line at which an uncaught error was thrown.
  */
 const MINIFY: Plugin = {
   name: 'minify',
