@@ -8,8 +8,7 @@ import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { flagName, settingKeys, settings } from '@quorate/server/config';
-import { waitUntil } from '@quorate/testkit';
-import { freePorts } from '@quorate/testkit';
+import { freePorts, waitUntil } from '@quorate/testkit';
 
 const PROGRAMS = fileURLToPath(new URL('../../../../server/dist/programs/', import.meta.url));
 const BIN = path.join(PROGRAMS, 'quorate.js');
@@ -45,6 +44,12 @@ test('three flags run a single member, which grows into a cluster', async (t) =>
   await single.ready();
   assert.equal(run(`put colour blue -e ${a}`).status, 0);
   assert.match(run(joining).stderr, /runs alone, without a peer port: restart it with --peer-listen/);
+  const added = await fetch(`http://${a}/v3/cluster/member/add`, {
+    method: 'POST',
+    body: JSON.stringify({ peerURLs: [`http://${peerB}`] }),
+  });
+  assert.match(await added.text(), /runs alone, without a peer port/);
+  await single.logged('creating a new store, which runs alone');
   await single.stop();
 
   const members = [start(`${alone} --peer-listen ${peerA} --join ${a},${b}`), start(joining)];
@@ -55,6 +60,12 @@ test('three flags run a single member, which grows into a cluster', async (t) =>
   const forgotten = run(alone);
   assert.equal(forgotten.status, 1);
   assert.match(forgotten.stderr, /belongs to a cluster of 2 members: give --peer-listen/);
+});
+
+test('a member that finds only empty members says how to bootstrap', async (t) => {
+  const [a, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const line = `serve --name a --data-dir a --listen ${a} --peer-listen ${peer} --join ${a} --service-raft-timeout 1s`;
+  assert.match(workplace(t).run(line).stderr, /To start a new cluster, give every member --bootstrap-expect/);
 });
 
 test("a variable's name is a flag for the same setting as the plain flag", (t) => {

@@ -15,7 +15,7 @@ const NO_PEER_ADDRESS =
 
 /** Returns an error for each setting that is missing. */
 export function missingSettings(values: Values): readonly string[] {
-  const lacks = (key: SettingKey): boolean => key in values && String(values[key] ?? '') === '';
+  const lacks = (key: SettingKey): boolean => key in values && [values[key] ?? []].flat().length === 0;
   const lacksWayIn = lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses');
   const isAlone = lacksWayIn && lacks('raftAddress') && lacks('raftAdvertiseAddress');
   return settingKeys.filter(lacks).flatMap((key) => {

@@ -360,6 +360,11 @@ export function withDefaults(config: Config): Required<Config> {
   return { ...config, ...Object.fromEntries(missing) } as Required<Config>;
 }
 
+/** Whether the member has Raft and a data directory, but no peer port, like an embedded store. */
+export function runsAlone({ debug, raftAddress }: Config): boolean {
+  return !debug && raftAddress === undefined;
+}
+
 export const LIVE_KEYS: readonly SettingKey[] = settingKeys.filter((key) => settings[key].live);
 
 /** Maps the settings to the member's OpenOptions. */

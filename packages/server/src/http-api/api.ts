@@ -10,6 +10,7 @@ import { clusterThrough } from '@quorate/replica/serving';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
+import { RUNS_ALONE } from '../common/problems.js';
 import { QUORATE_VERSION } from '../common/version.js';
 import * as answers from '../listen/responses.js';
 import type { HttpRequest, HttpResponse, RequestHandler } from '../listen/types.js';
@@ -40,14 +41,14 @@ export interface HttpApiOptions {
   readonly requestLimits?: RequestLimits | undefined;
   /** @internal */
   readonly traffic?: Traffic | undefined;
+  /** Whether the member has no peer port, so that no other member may join. @internal */
+  readonly runsAlone?: boolean;
   /** Called with unexpected errors (bugs). The client receives status 500. */
   readonly onFault?: (error: unknown) => void;
 }
 
 const KEY_PATH = '/key';
 const SLASH = 0x2f;
-const RUNS_ALONE =
-  'this member runs alone, without a peer port: restart it with --peer-listen and --join before another member joins';
 
 type Answer = Promise<HttpResponse> | HttpResponse;
 
@@ -75,8 +76,6 @@ export interface Newcomer {
 export class HttpApi implements RequestHandler {
   readonly health: HealthChecks = new HealthChecks();
   readonly admission: Admission;
-  /** Whether the member has no peer port, so that no other member could reach it. @internal */
-  runsAlone = false;
   readonly #options: HttpApiOptions;
   readonly #onFault: (error: unknown) => void;
   #member: Member | undefined;
@@ -265,7 +264,7 @@ export class HttpApi implements RequestHandler {
 
   /** A member that gives way to a second cluster adds nobody, because a cluster that grows stops giving way. */
   #refuseGrowth(): HttpResponse | undefined {
-    if (this.runsAlone) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
+    if (this.#options.runsAlone === true) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
     const { misplaced } = this.health;
     if (misplaced === undefined) return undefined;
     return answers.jsonError(

@@ -1,7 +1,7 @@
 /** The last checks of a server that has an empty data directory, and is about to bootstrap a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions } from '@quorate/replica';
-import type { Config } from '../config/settings.js';
+import { type Config, runsAlone } from '../config/settings.js';
 import type { HttpApi } from '../http-api/api.js';
 import type { Log } from './log.js';
 import { refuseUnexpanded } from './secure-start.js';
@@ -10,6 +10,8 @@ const REMINDER_MS = 60_000;
 
 const DIALLED =
   'the data directory is empty, but a running cluster dials this peer address, so this member waits and bootstraps no second one';
+const NEW_STORE =
+  'the data directory is empty, and neither --peer-listen nor --join is set: creating a new store, which runs alone';
 const JOIN = 'restart the member with the client addresses of the others in SERVICE_RAFT_JOIN_ADDR';
 const JOIN_AS_ETCD =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';
@@ -24,6 +26,7 @@ interface StartingServer {
 export function beforeBootstrap(config: Config, server: StartingServer): NonNullable<OpenOptions['beforeBootstrap']> {
   return async (findCaller, isAlone) => {
     refuseUnexpanded(config, ['rootPassword', 'joinToken']);
+    if (runsAlone(config)) server.log.warn(NEW_STORE);
     if (isAlone) server.api.leaveNoCluster();
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);

@@ -1,7 +1,7 @@
 /** Warns if users protect the client port while anybody can take part in the cluster through the peer port. */
 import type { Member } from '@quorate/replica';
 import { SINCE } from '@quorate/store/model/features';
-import type { Config } from '../config/settings.js';
+import { type Config, runsAlone } from '../config/settings.js';
 import type { Log } from './log.js';
 import type { PortSecurity } from './open-tls.js';
 
@@ -10,8 +10,7 @@ export function warnIfPeerPortIsOpen(member: Member, config: Config, { members }
   const hasCertificates = members?.requiresCertificate === true && members.options.plain !== 'allowed';
   const hasToken =
     joinToken !== undefined && joinTokenProof === 'required' && clusterVersionMax >= SINCE.joinTokenProof;
-  const hasPeerPort = !config.debug && config.raftAddress !== undefined;
-  if (!hasPeerPort || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
+  if (config.debug || runsAlone(config) || hasCertificates || hasToken || !member.door.rights().auth.isEnabled) return;
   const advice =
     'give the members certificates with a CA, or a join token that they must prove (docs/operating/security.md)';
   log.warn({ address: config.raftAddress, advice }, 'anybody who reaches the peer port can bypass authentication');

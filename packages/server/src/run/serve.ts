@@ -17,7 +17,7 @@ import { warnIfPeerPortIsOpen } from './peer-port-warning.js';
 import { ForeignCallers, SecondClusterWatch } from './second-cluster-watch.js';
 import { secureStart } from './secure-start.js';
 import { assemble, type Opened, type Prepared } from './server/assemble.js';
-import { mayBootstrapAlone, openMember, runsAlone, type ServerModules } from './server/open-member.js';
+import { mayBootstrapAlone, openMember, type ServerModules } from './server/open-member.js';
 import { closeHttp, type RunningServer, Server } from './server/running-server.js';
 
 export type { OpenMember, OpenMemberOptions, OpenStandalone, ServerModules } from './server/open-member.js';
@@ -79,7 +79,6 @@ async function startWith(
   api.attach(member, bootstrapMembers(config, member));
   api.health.lacksJoinAddress =
     etcdOptions === undefined && mayBootstrapAlone(config) && config.raftJoinAddresses.length === 0;
-  api.runsAlone = runsAlone(config);
   etcd.attach(member);
   if (live !== undefined) changing.attach(member);
   becomeReady(member, config, { api, tls, users, log }, addresses);

@@ -1,5 +1,6 @@
 /** Implements etcd's Cluster service, which manages membership ([E33] to [E35]). */
 import {
+  GRPC_CODES,
   type Member,
   type MemberAddRequest,
   type MemberAddResponse,
@@ -12,6 +13,7 @@ import {
   SERVICES,
 } from '@quorate/proto';
 import { type MemberInfo, QuorateError } from '@quorate/replica';
+import { RUNS_ALONE } from '../../common/problems.js';
 import { errorFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';
 import { type Reply, type Served, unary } from '../common/service.js';
@@ -60,7 +62,11 @@ export class ClusterService {
   }
 
   #add(request: MemberAddRequest, reply: Reply<MemberAddResponse>): void {
-    const { cluster, headers } = this.#owner;
+    const { cluster, headers, settings } = this.#owner;
+    if (settings.runsAlone === true) {
+      reply.fail({ code: GRPC_CODES.FAILED_PRECONDITION, refusal: 'Failed', message: RUNS_ALONE });
+      return;
+    }
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
         // etcdctl prints the role in this response, so it is the one that was asked for. A list shows a learner until the promotion.

@@ -11,6 +11,8 @@ export interface EtcdSettings {
   readonly progressIntervalMs: number;
   /** False skips etcd's extra checks of a change of membership. Default true. */
   readonly isStrict?: boolean;
+  /** Whether the member has no peer port, so that no other member may be added. @internal */
+  readonly runsAlone?: boolean;
   /** True gives etcd's clients their snapshots in etcd's format. Default false. */
   readonly hasEtcdSnapshots?: boolean;
 }

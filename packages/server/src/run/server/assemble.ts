@@ -3,11 +3,11 @@ import type { Member } from '@quorate/replica';
 import { provenUsers } from '../../auth/budget-users.js';
 import { Budget } from '../../budget/budget.js';
 import { VERSION_BODY } from '../../common/version.js';
-import type { Config } from '../../config/settings.js';
+import { type Config, runsAlone } from '../../config/settings.js';
 import { ETCD_DEFAULTS, type EtcdSettings } from '../../etcd/common/settings.js';
 import { EtcdEndpoint } from '../../etcd/transport/endpoint.js';
 import { Admission } from '../../http-api/admission.js';
-import { HttpApi } from '../../http-api/api.js';
+import { HttpApi, type HttpApiOptions } from '../../http-api/api.js';
 import { auditedForeign } from '../../http-api/audited.js';
 import { httpTraffic } from '../../http-api/http-traffic.js';
 import { HttpServer, type HttpServerOptions } from '../../listen/server.js';
@@ -59,7 +59,7 @@ export function assemble(
   metrics.addUsers(users);
   const traffic = new Traffic(users.callers, log, config);
   const limits = limitsOf(config);
-  const api = new HttpApi(undefined, { limits, version: VERSION_BODY, metrics, admission, ...users, traffic, onFault });
+  const api = new HttpApi(undefined, { ...factsOf(config), limits, metrics, admission, ...users, traffic, onFault });
   metrics.addDiagnosis({ slow: traffic.slow, diskHang: () => api.health.diskHang(), settings: live });
   metrics.addHealth(api.health);
   users.callers.isYielding = () => api.health.misplaced !== undefined;
@@ -134,8 +134,12 @@ function httpSettings(config: Config): HttpServerOptions {
   return { bodyBytesMax, requestTimeoutMs, writeTimeoutMs: raftTimeoutMs, requestsMax, connectionsMax, origins, hosts };
 }
 
+function factsOf(config: Config): Pick<HttpApiOptions, 'version' | 'runsAlone'> {
+  return { version: VERSION_BODY, runsAlone: runsAlone(config) };
+}
+
 /** `fromFlags` are the settings of `quorate-etcd`, which keeps etcd's limits. */
 function etcdSettingsOf(config: Config, fromFlags: Partial<EtcdSettings> | undefined): EtcdSettings {
   const { txnOperationsMax = ETCD_DEFAULTS.txnOperationsMax, electionTimeoutMs: electionMs } = config;
-  return { ...ETCD_DEFAULTS, ...(fromFlags ?? { txnOperationsMax }), electionMs };
+  return { ...ETCD_DEFAULTS, ...(fromFlags ?? { txnOperationsMax }), electionMs, runsAlone: runsAlone(config) };
 }

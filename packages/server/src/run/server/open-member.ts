@@ -3,7 +3,7 @@ import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOpti
 import { backupReader } from '@quorate/replica/backups';
 import type { Cofounder } from '@quorate/replica/starting';
 import { type Address, formatAddress } from '../../config/address.js';
-import { type Config, memberOptions } from '../../config/settings.js';
+import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { LiveSettings } from '../../live/live-settings.js';
 import { beforeBootstrap } from '../before-bootstrap.js';
@@ -63,11 +63,6 @@ export interface ServerModules {
   readonly offersSample?: boolean;
   /** The source of changed settings. @internal */
   readonly live?: LiveSettings;
-}
-
-/** Whether the member has Raft and a data directory, but no peer port, like an embedded store. */
-export function runsAlone({ debug, raftAddress }: Config): boolean {
-  return !debug && raftAddress === undefined;
 }
 
 export function mayBootstrapAlone(config: Config): boolean {
