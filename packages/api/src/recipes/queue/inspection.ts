@@ -37,7 +37,7 @@ export const HOMES = {
   done: '.queue/results',
 } as const;
 
-/** The number of jobs in each state, all at one revision, and the ready jobs just after that revision. */
+/** The number of jobs in each state, all at one revision, and the ready jobs within about a second of that revision. */
 export interface QueueCounts {
   readonly running: number;
   readonly waiting: number;

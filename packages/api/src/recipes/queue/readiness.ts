@@ -21,6 +21,21 @@ const READS_MAX = 64;
 /** Most reads of the groups' lines, and the keys in each. A read skips the rest of the line at which the previous read has ended. */
 const LINE_READS_MAX = 8;
 const PLACES_MAX = 500;
+/** Milliseconds for which a store reuses the ready jobs of a long queue. A producer may call counts() before each add(). */
+const REUSE_MS = 1_000;
+
+interface Readiness {
+  readonly count: number;
+  /** Date at which the oldest ready job became ready. */
+  readonly sinceMs?: number;
+  /** False if a read has failed. */
+  readonly isComplete: boolean;
+}
+
+/** The readings of long queues by prefix, oldest first. */
+type Readings = Map<string, Readiness & { readonly readMs: number }>;
+
+const RECENT = new WeakMap<BasicStore, Readings>();
 
 interface Sample {
   readonly revision: number;
@@ -31,37 +46,60 @@ interface Sample {
 }
 
 /** Whether `oldestReadyMs` comes from only a part of the queue, so that an older ready job may exist. */
-export function isAgeSampled({ running, waiting, delayed }: QueueCounts): boolean {
+export function isAgeSampled({ running, waiting, delayed }: Omit<QueueCounts, 'ready'>): boolean {
   return running + waiting + delayed > SAMPLE_JOBS;
 }
 
-/** The further reads get half of the time that is left, and never fail the call for time, load or permissions: a caller may need only the states. */
+/** The further reads get half of the time that is left. */
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
-  const left = budget(store.clock, call);
+  const { clock } = store;
+  const left = budget(clock, call);
   const counts = await stateCountsOf(store, keys, call);
   if (counts.paused || counts.waiting === 0) return { ...counts, ready: 0 };
-  const { deadlineMs } = left();
-  const reader = new QueueReader(
-    store,
-    keys,
-    budget(store.clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) }),
-  );
+  const recent = isAgeSampled(counts) ? recentOf(store) : undefined;
+  let found: Readiness | undefined = recent?.get(keys.prefix);
+  if (found === undefined) {
+    const { deadlineMs } = left();
+    const half = budget(clock, { ...call, ...(deadlineMs !== undefined && { deadlineMs: deadlineMs / 2 }) });
+    found = await readinessOf(new QueueReader(store, keys, half), counts);
+    // A concurrent call may have finished first. Replacing its entry would disturb the map's order.
+    if (found.isComplete && recent?.has(keys.prefix) === false)
+      recent.set(keys.prefix, { ...found, readMs: clock.nowMs() });
+  }
+  const { count, sinceMs } = found;
+  const age = sinceMs !== undefined && { oldestReadyMs: Math.max(0, Math.round(clock.dateMs() - sinceMs)) };
+  return { ...counts, ready: Math.min(counts.waiting, count), ...age };
+}
+
+/** Returns the store's readings that are younger than REUSE_MS. */
+function recentOf(store: BasicStore): Readings {
+  const recent: Readings = RECENT.get(store) ?? new Map();
+  RECENT.set(store, recent);
+  for (const [prefix, { readMs }] of recent) {
+    if (store.clock.nowMs() - readMs < REUSE_MS) break;
+    recent.delete(prefix);
+  }
+  return recent;
+}
+
+/** Never fails for time, load or permissions, because a caller may need only the states. */
+async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready'>): Promise<Readiness> {
   let count = counts.waiting;
   try {
-    const all = prefixRange(octets(keys.of('jobs', '')));
+    const all = prefixRange(octets(reader.keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
     // Only a worker's dispatcher gives turns, so without one the first job of a group may still be marked as behind.
     const mayLackTurns = counts.workers === 0 && sample.readyMin < counts.waiting;
     const firsts = mayLackTurns ? await firstsWithoutTurn(reader, counts.delayed > 0) : [];
-    count = Math.min(counts.waiting, sample.readyMin + firsts.length);
+    count = sample.readyMin + firsts.length;
     const { jobs, ready, revision } = sample.ready.length > 0 ? sample : await search(reader, all, sample);
-    if (ready.length + firsts.length === 0) return { ...counts, ready: count };
+    if (ready.length + firsts.length === 0) return { count, isComplete: true };
     const sinceMs = await readySince(reader, [...ready, ...firsts], jobs.keyValues, revision);
-    return { ...counts, ready: count, oldestReadyMs: Math.max(0, Math.round(store.clock.dateMs() - sinceMs)) };
+    return { count, sinceMs, isComplete: true };
   } catch (error) {
     if (!(error instanceof StoreError) || (error.kind !== 'denied' && !['timeout', 'busy'].includes(error.code)))
       throw error;
-    return { ...counts, ready: count };
+    return { count, isComplete: false };
   }
 }
 

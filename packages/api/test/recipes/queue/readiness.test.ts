@@ -175,6 +175,23 @@ test('2,000 groups without a worker are counted in a dozen requests', async (t) 
   assert.ok(mock.callCount() <= 12, `${mock.callCount()} requests`);
 });
 
+test('a producer that calls counts() before each add() samples a long queue once a second', async (t) => {
+  const { store, queue, figures } = sceneOf(t);
+  await queue.addMany(many(300, (at) => ({ group: `g${at}` })));
+  assert.deepEqual(await figures(), [300, 0]);
+  const { mock } = t.mock.method(Store.backendOf(store), 'txn');
+  for (let added = 0; added < 20; added++) {
+    const before = mock.callCount();
+    const { waiting, ready } = await store.queue('q').counts();
+    assert.deepEqual([mock.callCount() - before, waiting, ready], [1, 300 + added, 300]);
+    await queue.add(0);
+  }
+  await store.clock.advance(1_000);
+  assert.deepEqual(await figures(), [320, 0]);
+  await queue.pause();
+  assert.deepEqual(await figures(), [0, undefined]);
+});
+
 test("another worker's postponements do not keep a worker from batching its results", async (t) => {
   const { store, work } = sceneOf(t);
   const queue = store.queue<number>('q', { keepDoneMs: HOUR_MS });
