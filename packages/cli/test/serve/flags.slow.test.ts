@@ -55,6 +55,8 @@ test('three flags run a single member, which grows into a cluster', async (t) =>
   const members = [start(`${alone} --peer-listen ${peerA} --join ${a},${b}`), start(joining)];
   await Promise.all(members.map((member) => member.ready()));
   assert.equal(run(`get colour -e ${b}`).stdout, 'blue\n');
+  assert.match(run(`get colour -e ${peerB} --timeout 2s`).stderr, /or this is its peer port/);
+  assert.match(run(`get colour -e https://${b} --timeout 2s`).stderr, /it does not speak TLS/);
   await Promise.all(members.map((member) => member.stop()));
 
   const forgotten = run(alone);

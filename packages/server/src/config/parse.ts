@@ -97,6 +97,8 @@ interface Found {
 export const HEARTBEATS_PER_ELECTION_MIN = 5;
 /** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
 const BODY_OVERHEAD_BYTES = 64;
+/** A smaller quota holds hardly a key, so its unit was probably forgotten. */
+const LIKELY_QUOTA_BYTES_MIN = 16_384;
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
@@ -557,6 +559,8 @@ function checkRelations(config: Partial<Config>, errors: string[], warnings: str
       );
     }
   }
+  if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN)
+    warnings.push(`QUORATE_QUOTA_BYTES is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);

@@ -155,6 +155,8 @@ const TLS_REASONS: ReadonlyMap<string, string> = new Map([
  * handshake before the server verifies the certificate, so the rejection may not show up as a handshake error.
  */
 const CUT_OFF = 'it closed the connection: it may need a certificate, or another one';
+const CUT_OFF_PLAIN =
+  'it closed the connection: the member may have stopped, or this is its peer port, not its client port';
 
 function failureOf(address: string, error: Error, connected: boolean, isSecure: boolean): RequestFailure {
   const code = 'code' in error ? String(error.code) : '';
@@ -162,8 +164,12 @@ function failureOf(address: string, error: Error, connected: boolean, isSecure: 
     return new RequestFailure('refused', `${address}: connection refused`, { cause: error });
   }
   const isLate = error.name === 'AbortError' || error.name === 'TimeoutError';
-  const isCutOff = connected && isSecure && code === 'ECONNRESET';
-  const reason = isLate ? 'no response in time' : isCutOff ? CUT_OFF : (TLS_REASONS.get(code) ?? messageOf(error));
+  const isCutOff = connected && code === 'ECONNRESET';
+  // Node.js reports OpenSSL's code only in the message if the handshake fails during a write.
+  const tlsCode =
+    code === 'EPROTO' && /wrong version number/.test(error.message) ? 'ERR_SSL_WRONG_VERSION_NUMBER' : code;
+  const known = isCutOff ? (isSecure ? CUT_OFF : CUT_OFF_PLAIN) : TLS_REASONS.get(tlsCode);
+  const reason = isLate ? 'no response in time' : (known ?? messageOf(error));
   // System errors such as ECONNRESET may come from a load balancer without members. The codes of TLS and of certificates have underscores.
   const isTlsMismatch = isSecure && !isLate && (code === 'EPROTO' || (code.includes('_') && !('syscall' in error)));
   return new RequestFailure(connected ? 'lost' : 'unreachable', `${address}: ${reason}`, {

@@ -22,7 +22,7 @@ const ASK_MS = 2_000;
 const COPY =
   'If not, two processes run on copies of one data directory: stop one of them, and give it an empty directory and a name of its own';
 const COPIED = `nothing to do if it has moved. ${COPY}`;
-const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota-backend-bytes of quorate-etcd)';
+const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota, or --quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
   'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**

@@ -658,6 +658,7 @@ test('a size is a number of bytes, or has a unit', () => {
     assert.equal(accepted({ env: { QUORATE_QUOTA_BYTES: text } }).quotaBytes, bytes, text);
   for (const text of ['4G', '4m', '1.5', '1,5GiB', '-1GiB', '0GiB', '2TiB', 'GiB', '4GiBs', '1e9'])
     assert.match(refused({ flags: { quotaBytes: text } }).join(), /allowed: a size from 1 to 1TiB, in bytes or/, text);
+  assert.match(parse({ flags: { quotaBytes: '64' } }).warnings.join(), /is only 64 bytes: add a unit/);
   const flags = { historyBytesMax: '8MiB', segmentBytes: '1MiB', snapshotLogBytesMin: '2MiB', bodyBytesMax: '8MiB' };
   const config = accepted({ flags: { ...flags, keyBytesMax: '1KiB', valueBytesMax: '1MiB' } });
   assert.deepEqual([config.historyBytesMax, config.keyBytesMax], [8 * 2 ** 20, 1024]);
