@@ -6,6 +6,7 @@
  * Each case gets a new member. One client sends puts, one at a time: first alone, and then while another thread scrapes once a second.
  * The member has not read the queues before, so the second period includes that work. Its resident memory is read during both periods.
  */
+import { setTimeout as delay } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { Worker } from 'node:worker_threads';
 import type { NewJob } from '@quorate/api';
@@ -84,7 +85,11 @@ async function measure(member: SystemMember, store: ClientStore): Promise<readon
   const both = [alone, await period(member, store)];
   await scraper.terminate();
   const counts: number[] = [];
-  for (let time = 0; time < 9; time++) counts.push(await timed(() => store.queue('q0').counts()));
+  for (let time = 0; time < 5; time++) {
+    // A store reuses a long queue's ready jobs for a second.
+    await delay(1_100);
+    counts.push(await timed(() => store.queue('q0').counts()));
+  }
   return [
     String(series),
     ...[0.99, 1].map((share) => both.map(({ tookMs }) => percentile(tookMs, share).toFixed(1)).join(', ')),
