@@ -55,8 +55,10 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
   const { clock } = store;
   const left = budget(clock, call);
   const counts = await stateCountsOf(store, keys, call);
-  if (counts.paused || counts.waiting === 0) return { ...counts, ready: 0 };
-  const recent = isAgeSampled(counts) ? recentOf(store) : undefined;
+  const isIdle = counts.paused || counts.waiting === 0;
+  const recent = isAgeSampled(counts) && !isIdle ? recentOf(store) : undefined;
+  if (recent === undefined) RECENT.get(store)?.delete(keys.prefix);
+  if (isIdle) return { ...counts, ready: 0 };
   let found: Readiness | undefined = recent?.get(keys.prefix);
   if (found === undefined) {
     const { deadlineMs } = left();

@@ -190,6 +190,9 @@ test('a producer that calls counts() before each add() samples a long queue once
   assert.deepEqual(await figures(), [320, 0]);
   await queue.pause();
   assert.deepEqual(await figures(), [0, undefined]);
+  await queue.add(0);
+  await queue.resume();
+  assert.equal((await queue.counts()).ready, 321);
 });
 
 test("another worker's postponements do not keep a worker from batching its results", async (t) => {
