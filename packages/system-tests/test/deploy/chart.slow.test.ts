@@ -162,6 +162,7 @@ helmTest('members have a memory limit, unless the release sizes its memory itsel
     'resources.limits.memory=1Gi': '1Gi',
     'resources.requests.memory=8Gi': undefined,
     'extraArgs[0]=--quorate-quota-bytes=8000000000': undefined,
+    'extraEnvVars[0].name=TEAM_QUOTA,extraEnvVars[0].value=x': '4352Mi',
     'extraArgs[0]=--quota=8GiB': undefined,
     'extraArgs={--quota,8GiB}': undefined,
   };
