@@ -124,7 +124,8 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
     if (leftMs <= 0) {
       const isNew = answers.every(({ kind }) => kind === 'empty' || kind === 'self') && !options.found;
       const advice = isNew ? '. To start a new cluster, give every member --bootstrap-expect (QUORATE_EXPECT)' : '';
-      throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${reasons.join('; ')}${advice}`);
+      const cause = reasons.join('; ') || 'the join addresses lead only to this member';
+      throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice}`);
     }
     const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
     await sleep(Math.min(leftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
