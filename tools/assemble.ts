@@ -78,7 +78,9 @@ const MINIFY: Plugin = {
 /** Converts the bundled libraries to CommonJS. Dynamic imports become require() calls, because Jest has no import(). */
 async function writeCommonJs(programs: string, to: string): Promise<void> {
   const input = Object.fromEntries(LIBRARIES.map(({ name }) => [name, path.join(programs, `${name}.js`)]));
-  const build = await rolldown({ input, platform: 'node', external: isDependency, plugins: [MINIFY] });
+  // Minifying takes most of this build's time, about which rolldown would warn.
+  const checks = { bundlerTimings: false };
+  const build = await rolldown({ input, platform: 'node', external: isDependency, plugins: [MINIFY], checks });
   await build.write({
     dir: to,
     format: 'cjs',
