@@ -13,7 +13,7 @@ const ENV = {
   SERVER_ADDRESS: 'localhost:1',
   SERVICE_DEBUG: 'true',
   QUORATE_SETTINGS_FILE: 'live.env',
-  QUORATE_QUOTA_BYTES: '5',
+  QUORATE_QUOTA_BYTES: '5MB',
 };
 
 function read(text: string | undefined, flags = {}): ConfigResult {
@@ -29,13 +29,13 @@ describe('the settings file', () => {
   it('overrides the environment but not the flags, and an empty value restores the default', () => {
     const quotas = [
       read(''),
-      read('QUORATE_QUOTA_BYTES=6'),
-      read('QUORATE_QUOTA_BYTES=6', { quotaBytes: '7' }),
+      read('QUORATE_QUOTA_BYTES=6MB'),
+      read('QUORATE_QUOTA_BYTES=6MB', { quotaBytes: '7MB' }),
       read('QUORATE_QUOTA_BYTES='),
     ];
     assert.deepEqual(
       quotas.map((result) => configOf(result).quotaBytes),
-      [5, 6, 7, undefined],
+      [5e6, 6e6, 7e6, undefined],
     );
   });
 
@@ -75,19 +75,19 @@ test('a reload is all or nothing, names what needs a restart, and does not repea
   assert.match(reload(''), /holds no setting/);
   assert.equal(reload(''), '');
   assert.match(
-    reload('QUORATE_QUOTA_BYTES=6\nQUORATE_LOG_LEVEL=loud'),
+    reload('QUORATE_QUOTA_BYTES=6MB\nQUORATE_LOG_LEVEL=loud'),
     /^ERROR the settings are wrong.*QUORATE_LOG_LEVEL.*allowed/,
   );
   assert.equal(reload(text), '');
   assert.match(reload('QUORATE_LOG_LEVEL=debug\nQUORATE_AUDIT_LOG=/nowhere/a'), /no such directory/);
   assert.deepEqual([applied, log.level, live.hasFailed], [[], 'info', true]);
   assert.match(
-    reload('QUORATE_QUOTA_BYTES=6\nQUORATE_ROOT_PASSWORD=a-secret-password'),
-    /^INFO {2}settings changed changes={"QUORATE_QUOTA_BYTES":{"from":"5","to":"6"}}\nWARN {2}changed settings need a restart settings=\["QUORATE_ROOT_PASSWORD"]$/,
+    reload('QUORATE_QUOTA_BYTES=6MB\nQUORATE_ROOT_PASSWORD=a-secret-password'),
+    /^INFO {2}settings changed changes={"QUORATE_QUOTA_BYTES":{"from":"5000000","to":"6000000"}}\nWARN {2}changed settings need a restart settings=\["QUORATE_ROOT_PASSWORD"]$/,
   );
   assert.equal(reload(text), '');
   assert.match(reload('QUORATE_LOG_LEVEL=silent'), /settings changed/);
-  assert.deepEqual([applied, log.level, live.hasFailed, live.restartNeeded], [[6, 5], 'silent', false, []]);
+  assert.deepEqual([applied, log.level, live.hasFailed, live.restartNeeded], [[6e6, 5e6], 'silent', false, []]);
 });
 
 test('a main thread that a disk blocks is logged by another thread, which runs only while writes are frequent', async (t) => {
