@@ -99,6 +99,14 @@ async function withHolder(
   }
 }
 
+/** Returns a new holder's first line, and kills the holder: one that wrongly got the lock would keep the test from exiting. */
+async function tryToHold(folder: string, wrapper: readonly string[] = []): Promise<string> {
+  const holder = new Holder(folder, wrapper);
+  const line = await holder.line();
+  await holder.kill();
+  return line;
+}
+
 function refusedFor(pid: number | undefined): (error: unknown) => boolean {
   return (error) => error instanceof DiskError && error.code === 'denied' && error.message.includes(`pid ${pid}`);
 }
@@ -146,9 +154,7 @@ describe('data directory lock', () => {
     withFolder((folder) =>
       withHolder(folder, [], async (holder) => {
         await assert.rejects(lockDirectory(folder), refusedFor(holder.child.pid));
-        const second = new Holder(folder);
-        assert.match(await second.line(), new RegExp(`^denied .*pid ${holder.child.pid}`));
-        await second.kill();
+        assert.match(await tryToHold(folder), new RegExp(`^denied .*pid ${holder.child.pid}`));
         holder.child.stdin?.write('\n');
         assert.equal(await holder.line(), 'released');
         await lockAndRelease(folder);
@@ -189,15 +195,13 @@ describe('data directory lock', () => {
     withFolder((folder) =>
       withHolder(folder, CONTAINER, async () => {
         // The lock holder and this second process run in separate containers, so both have process id 1.
-        const second = new Holder(folder, CONTAINER);
-        assert.match(await second.line(), /^denied .*pid 1/);
-        await second.kill();
+        assert.match(await tryToHold(folder, CONTAINER), /^denied .*pid 1/);
         await assert.rejects(lockDirectory(folder), refusedFor(1));
       }),
     ),
   );
 
-  test('[D2] a thread has it for itself, and gives it up by its end, however that comes', () =>
+  test('[D2] a thread has it for itself, and gives it up by its end, however that comes', (t) =>
     withFolder(async (folder) => {
       const script = `
         const { parentPort, workerData } = require('node:worker_threads');
@@ -208,6 +212,7 @@ describe('data directory lock', () => {
       `;
       for (const end of ['a crash', 'terminate']) {
         const worker = new Worker(script, { eval: true, workerData: folder, stdin: true });
+        t.after(() => worker.terminate());
         await once(worker, 'message');
         await assert.rejects(lockDirectory(folder), refusedFor(process.pid));
         const errors: Error[] = [];
@@ -250,7 +255,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
     }),
   );
 
-  test('[D2] that of a process which is not to be seen counts while its log is written to', () =>
+  test('[D2] that of a process which is not to be seen counts while its log is written to', (t) =>
     withFolder(async (folder) => {
       const claim = { pid: process.ppid, startTime: '1', boot: currentBoot() };
       oldClaim(folder, claim);
@@ -259,6 +264,7 @@ describe('data directory lock: claims of version 0.1.0', { skip: linuxSkip }, ()
       fs.writeFileSync(log, 'a');
       const fd = fs.openSync(log, 'r+');
       const writing = setInterval(() => fs.writeSync(fd, 'b', 0), 100);
+      t.after(() => clearInterval(writing));
       await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), refusedFor(claim.pid));
       clearInterval(writing);
       await lockAndRelease(folder);
@@ -287,12 +293,13 @@ describe('data directory lock: a holder on another machine', () => {
   const far = { pid: 1, startTime: '7', boot: 'that machine\u2019s', host: 'far', isLocal: false, isHeld: true };
   const NAME = 'lock-1-4711';
 
-  test('[D2] is respected while it renews its claim, and only then', () =>
+  test('[D2] is respected while it renews its claim, and only then', (t) =>
     withFolder(async (folder) => {
       const claim = join(folder, NAME);
       fs.writeFileSync(claim, JSON.stringify(far));
       let seconds = 1;
       const renewing = setInterval(() => fs.utimesSync(claim, seconds, (seconds += 1)), 200);
+      t.after(() => clearInterval(renewing));
       await assert.rejects(lockDirectory(folder, { stillMs: STILL_MS }), /in use by the process with pid 1 on far/);
       clearInterval(renewing);
       const begunMs = performance.now();
