@@ -8,10 +8,19 @@
  */
 import { execFile } from 'node:child_process';
 import { parseArgs, promisify } from 'node:util';
-import { MemberAddRequest, MemberRemoveRequest } from '@quorate/proto';
+import { MemberAddRequest, MemberRemoveRequest, PutRequest } from '@quorate/proto';
 import { programOf } from '../jobs/quorate.js';
 import { bulkFill, KEY_BYTES, spreadKey, VALUE } from '../load/fill.js';
-import { machine, requireTools, startServing, statusOf, untilDone, versionOf, withCluster } from './cluster.js';
+import {
+  callOnce,
+  machine,
+  requireTools,
+  startServing,
+  statusOf,
+  untilDone,
+  versionOf,
+  withCluster,
+} from './cluster.js';
 import { positive } from './options.js';
 import { table } from './report.js';
 import { shown } from './statistics.js';
@@ -23,6 +32,9 @@ const keys = Math.ceil((gigabytes * 1e9) / (KEY_BYTES + VALUE.length));
 const lastKey = spreadKey(keys - 1);
 /** The cells of each row, in the order of SYSTEMS. */
 const rows = new Map<string, string[]>();
+/** Milliseconds after which a system's steps count as stuck: ten minutes for each gigabyte or part of one. */
+const timeoutMs = Math.ceil(gigabytes) * 600_000;
+const PUT_INTERVAL_MS = 1_000;
 
 /** Takes a member out of the cluster that `leader` leads, and empties the member's directory. */
 async function remove(member: SystemMember, leader: SystemMember): Promise<void> {
@@ -31,6 +43,20 @@ async function remove(member: SystemMember, leader: SystemMember): Promise<void>
   await untilDone(leader.origin, '/etcdserverpb.Cluster/MemberRemove', MemberRemoveRequest.encode({ ID }));
   await member.stop('SIGKILL');
   member.wipe();
+}
+
+/**
+ * Starts a new member, and waits until it serves, beside one put a second. In an idle cluster, a new member of etcd can refuse its own first
+ * proposal with "too many requests" for ever.
+ */
+async function catchUp(member: SystemMember, leader: SystemMember): Promise<void> {
+  const put = PutRequest.encode({ key: spreadKey(0), value: VALUE });
+  const writing = setInterval(() => void callOnce(leader.origin, '/etcdserverpb.KV/Put', put), PUT_INTERVAL_MS);
+  try {
+    await startServing(member, lastKey, 'existing');
+  } finally {
+    clearInterval(writing);
+  }
 }
 
 /** Runs a `snapshot` command of the system's own tools. */
@@ -75,7 +101,7 @@ async function measure(system: System, member: SystemMember): Promise<void> {
 
   const learner = MemberAddRequest.encode({ peerURLs: [second.peerUrl], isLearner: true });
   await untilDone(member.origin, '/etcdserverpb.Cluster/MemberAdd', learner);
-  await noteTime('a new member catches up', () => startServing(second, lastKey, 'existing'));
+  await noteTime('a new member catches up', () => catchUp(second, member));
   noteMemory('of the new member', second);
   peaks.push(residentBytes(second.pid, 'VmHWM'));
   await remove(second, member);
@@ -98,7 +124,7 @@ async function measure(system: System, member: SystemMember): Promise<void> {
 }
 
 requireTools();
-for (const name of SYSTEMS) await withCluster(name, { size: 2 }, measure);
+for (const name of SYSTEMS) await withCluster(name, { size: 2, timeoutMs }, measure);
 console.log(`${machine()}, Node.js ${process.version}, ${versionOf(ETCD)}\n`);
 console.log(
   table(
