@@ -10,8 +10,8 @@ docker build --target "$target" --tag "$image" --file deploy/Dockerfile "$@" .
 if [ "$target" = etcd ]; then
   container=$(docker run --detach --env QUORATE_ENDPOINTS=localhost:2379 "$image" etcd --data-dir=/var/lib/etcd)
 else
-  container=$(docker run --detach --env QUORATE_EXPECT=1 --env SERVICE_RAFT_NODE_ID=node1 \
-    --env QUORATE_ADVERTISE_ADDRESS=localhost:2379 --env QUORATE_RAFT_ADVERTISE_ADDRESS=localhost:2380 "$image")
+  container=$(docker run --detach --env QUORATE_BOOTSTRAP_EXPECT=1 --env QUORATE_NAME=node1 \
+    --env QUORATE_ADVERTISE=localhost:2379 --env QUORATE_PEER_ADVERTISE=localhost:2380 "$image")
 fi
 trap 'docker logs "$container"; docker rm --force --volumes "$container"' EXIT
 

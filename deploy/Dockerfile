@@ -28,10 +28,10 @@ CMD ["/usr/local/bin/etcd"]
 # The last stage is the default.
 FROM programs AS quorate
 RUN install -d -o 65532 -g 65532 /data
-# Other members need the address by which they reach this one: QUORATE_ADVERTISE_ADDRESS and QUORATE_RAFT_ADVERTISE_ADDRESS.
-ENV SERVER_ADDRESS=:2379 \
-    SERVICE_RAFT_ADDR=:2380 \
-    SERVICE_RAFT_STORE_DIR=/data/member \
+# Other members need the address by which they reach this one: QUORATE_ADVERTISE and QUORATE_PEER_ADVERTISE.
+ENV QUORATE_LISTEN=:2379 \
+    QUORATE_PEER_LISTEN=:2380 \
+    QUORATE_DATA_DIR=/data/member \
     QUORATE_ENDPOINTS=localhost:2379
 # A number, so that Kubernetes can see that it is not root's.
 USER 65532:65532

@@ -191,9 +191,9 @@ const QUORATE_SETTINGS = {
   User: `${USER}:${USER}`,
   Env: [
     PATH,
-    'SERVER_ADDRESS=:2379',
-    'SERVICE_RAFT_ADDR=:2380',
-    'SERVICE_RAFT_STORE_DIR=/data/member',
+    'QUORATE_LISTEN=:2379',
+    'QUORATE_PEER_LISTEN=:2380',
+    'QUORATE_DATA_DIR=/data/member',
     'QUORATE_ENDPOINTS=localhost:2379',
   ],
   Entrypoint: ['/usr/local/bin/quorate'],

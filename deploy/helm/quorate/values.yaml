@@ -22,7 +22,7 @@ updateStrategy:
   # With OnDelete, an upgrade restarts no pod: each gets the change when you delete it.
   type: RollingUpdate
 
-# Further settings of every member, such as QUORATE_QUOTA_BYTES; see `quorate serve --help`.
+# Further settings of every member, such as QUORATE_QUOTA; see `quorate serve --help`.
 extraEnvVars: []
 # - name: QUORATE_ELECTION_TIMEOUT
 #   value: 1s
@@ -95,7 +95,7 @@ persistence:
     whenDeleted: Retain
 
 # Keys, values and their history are in memory. By default they may take half of what the limit leaves beyond 256 MiB, and at most 2 GiB.
-# The limit is 4352Mi, enough for those 2 GiB, unless you give a limit, another request or QUORATE_QUOTA_BYTES.
+# The limit is 4352Mi, enough for those 2 GiB, unless you give a limit, another request or QUORATE_QUOTA.
 resources:
   requests:
     cpu: 100m

@@ -72,7 +72,7 @@ groups:
           severity: warning
         annotations:
           summary: "{{ $labels.instance }} has used {{ $value | humanizePercentage }} of its quota"
-          description: At 100 %, writes that add data are refused. Compact the history, delete keys, or raise the memory limit and QUORATE_QUOTA_BYTES.
+          description: At 100 %, writes that add data are refused. Compact the history, delete keys, or raise the memory limit and QUORATE_QUOTA.
       - alert: QuorateServerErrors
         expr: sum by (instance) (rate(quorate_http_requests_total{job="quorate",route!="/readyz",code=~"5.."}[5m])) > 1
         for: 10m

@@ -47,11 +47,8 @@ function addRestore(backup: Command, io: CliIo): void {
     .addOption(new Option('--revision <n>', 'restore this revision').argParser(parseRevision).conflicts('latest'))
     .option('--latest', 'restore everything that the bucket has')
     .option('--dry-run', 'rebuild the state and report it, but write nothing')
-    .option(
-      '--data-dir <directory>',
-      'directory to create; an existing one must be empty (default: SERVICE_RAFT_STORE_DIR)',
-    )
-    .option('--name <name>', 'name under which the member will start (default: SERVICE_RAFT_NODE_ID, or default)')
+    .option('--data-dir <directory>', 'directory to create; an existing one must be empty (default: QUORATE_DATA_DIR)')
+    .option('--name <name>', 'name under which the member will start (default: QUORATE_NAME, or default)')
     .option('--peer-address <host:port>', "the member's address for other members (default: from its settings)")
     .option('--timeline <id>', TIMELINE)
     .option('--writer <id...>', 'the writer to follow where the timeline has a fork')

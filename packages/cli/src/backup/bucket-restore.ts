@@ -111,7 +111,7 @@ function targetOf({ at, revision, latest }: BucketRestoreFlags): Target {
 /** Checks the destination at once, because the download may take minutes. */
 async function destinationOf(flags: BucketRestoreFlags, config: Partial<Config>): Promise<Destination> {
   const { dataDir: dir = config.raftStoreDir, name = config.raftNodeId ?? 'default' } = flags;
-  if (dir === undefined) throw new CliFailure(EXIT.usage, 'give --data-dir, or set SERVICE_RAFT_STORE_DIR');
+  if (dir === undefined) throw new CliFailure(EXIT.usage, 'give --data-dir, or set QUORATE_DATA_DIR');
   // A server publishes its address at its start, so an address without a host can be left out.
   const { peerAddress = (config.raftAdvertiseAddress ?? config.raftAddress ?? '').replace(/^:.*/, '') } = flags;
   const destination = { dir, name, members: [{ name, peerAddress }], source: [] };

@@ -20,10 +20,7 @@ export function addCertificates(program: Command, io: CliIo): void {
   program
     .command('certificates')
     .description('Make a CA, and certificates for members and clients. Run it again to renew, add or revoke them.')
-    .argument(
-      '[members...]',
-      'SERVICE_RAFT_NODE_ID of each member (default: those in the directory, or node1 to node3)',
-    )
+    .argument('[members...]', 'QUORATE_NAME of each member (default: those in the directory, or node1 to node3)')
     .option(
       '--dir <directory>',
       'directory for the files, which QUORATE_TLS_DIR then names (default: certificates; with --revoke, QUORATE_TLS_DIR if set)',

@@ -186,7 +186,7 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     .filter(({ lacksJoinAddress }) => lacksJoinAddress === true && rows.length > 1)
     .map(
       ({ name }) =>
-        `${name} has no join address, so it could not return after the loss of its disk: list all members in its SERVICE_RAFT_JOIN_ADDR`,
+        `${name} has no join address, so it could not return after the loss of its disk: list all members in its QUORATE_JOIN`,
     )
     .concat(
       backupProblems(viewsOf(rows)).filter(isFirstStart).map(remarkOf),

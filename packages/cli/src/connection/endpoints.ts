@@ -12,7 +12,7 @@ const NEIGHBOURS: readonly string[] = ['localhost:8889', 'localhost:8890'];
  * followed by the addresses of the members that `make cluster` starts.
  */
 export function neighbours(env: Readonly<Record<string, string | undefined>>): readonly string[] {
-  const joined = addressList.parse(meaningOf(env['SERVICE_RAFT_JOIN_ADDR'] ?? '')) ?? [];
+  const joined = addressList.parse(meaningOf(env['SERVICE_RAFT_JOIN_ADDR'] ?? env['QUORATE_JOIN'] ?? '')) ?? [];
   return [...new Set([...joined, ...NEIGHBOURS])];
 }
 

@@ -111,7 +111,7 @@ export class PlaygroundCluster {
     const { size } = this.#options;
     while (this.#members.length < size) await this.create();
     await MemberProcess.choosePorts(this.#members);
-    const settings = { ...this.#settings(this.#members), QUORATE_EXPECT: String(size) };
+    const settings = { ...this.#settings(this.#members), QUORATE_BOOTSTRAP_EXPECT: String(size) };
     for (const member of this.#members) member.start(settings);
     this.#poller = setInterval(() => {
       for (const member of this.#members) void member.poll();
@@ -139,7 +139,7 @@ export class PlaygroundCluster {
     if (!this.#members.includes(member)) return;
     const others = new Set([...this.running, ...this.#members].filter((one) => one !== member));
     this.#narrator.stopped(member.name);
-    member.start({ ...this.#settings([...others]), SERVICE_RAFT_LEADER: 'false' });
+    member.start({ ...this.#settings([...others]), QUORATE_BOOTSTRAP: 'false' });
   }
 
   /** Ends a member that is no part of the cluster, and deletes its data. */
@@ -159,7 +159,7 @@ export class PlaygroundCluster {
   #settings(toJoin: readonly MemberProcess[]): Readonly<Record<string, string>> {
     const { electionMs } = this.#options;
     return {
-      SERVICE_RAFT_JOIN_ADDR: toJoin.map(({ address }) => address).join(','),
+      QUORATE_JOIN: toJoin.map(({ address }) => address).join(','),
       QUORATE_ELECTION_TIMEOUT: `${electionMs}ms`,
       QUORATE_HEARTBEAT_INTERVAL: `${Math.floor(electionMs / 6)}ms`,
       // A wiped member waits this long for a cluster that can admit it.

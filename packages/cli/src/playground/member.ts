@@ -94,11 +94,11 @@ export class MemberProcess {
   start(settings: Readonly<Record<string, string>>): void {
     const child = this.#workspace.serve({
       ...settings,
-      SERVER_ADDRESS: this.address,
-      SERVICE_RAFT_NODE_ID: this.name,
-      SERVICE_RAFT_STORE_DIR: this.#dir,
-      SERVICE_RAFT_ADDR: `${HOST}:${this.#peerPort}`,
-      QUORATE_RAFT_ADVERTISE_ADDRESS: this.peerAddress,
+      QUORATE_LISTEN: this.address,
+      QUORATE_NAME: this.name,
+      QUORATE_DATA_DIR: this.#dir,
+      QUORATE_PEER_LISTEN: `${HOST}:${this.#peerPort}`,
+      QUORATE_PEER_ADVERTISE: this.peerAddress,
       QUORATE_LOG_FORMAT: 'json',
     });
     this.#child = child;

@@ -53,7 +53,7 @@ function hasIpv6(): Promise<boolean> {
 
 function refuse(): Promise<JoinResult> {
   const reason =
-    'the data directory is empty, SERVICE_RAFT_LEADER is false and SERVICE_RAFT_JOIN_ADDR names nobody: ' +
+    'the data directory is empty, QUORATE_BOOTSTRAP is false and QUORATE_JOIN names nobody: ' +
     'set one of them to bootstrap or to join a cluster, or give --bootstrap or --join';
   return Promise.reject(new Error(reason));
 }

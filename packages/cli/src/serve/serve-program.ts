@@ -46,14 +46,14 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
   examples(
     command,
     'quorate serve --name a --data-dir ./a --listen localhost:8888',
-    'quorate serve --name a --data-dir ./a --listen a:8888 --peer-listen a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888',
+    'quorate serve --name a --data-dir ./a --listen :8888 --peer-listen :21001 --peer-advertise a:21001 --bootstrap-expect 3 --join a:8888,b:8888,c:8888',
     'quorate serve --env-file node1.env --log-level debug --print-config',
   );
   command.addHelpText(
     'after',
     '\nThe first example runs a single member, and the second one of three.' +
       '\nFlags have priority, then come QUORATE_SETTINGS_FILE, the environment, the env file and the defaults.' +
-      "\nA variable's name in lower case with dashes is a flag too, such as --server-address.",
+      '\nA flag that takes a list may be repeated. Older names, such as SERVER_ADDRESS and --server-address, work too.',
   );
   command.action(async (given: Readonly<Record<string, unknown>>) => {
     const { serve } = await import('./serve.js');
@@ -80,12 +80,17 @@ export function addServe(program: Command, io: CliIo, loadServe: () => Promise<S
 /** Builds the option for a setting, with its default in the help text. A boolean flag without a value means true. */
 function settingOption(key: SettingKey): Option {
   const setting: Setting<unknown> = settings[key];
-  const { name, flag, kind, doc } = setting;
+  const { name, variable, flag, kind, doc } = setting;
   const value = COMMON.get(key) ?? (kind.parse('true') === true ? '[boolean]' : '<value>');
   const unset = setting.default === undefined ? '' : kind.format(setting.default);
   const remark = unset === '' ? '' : ` (default: ${unset})`;
-  const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${name}]`);
+  const option = new Option(`--${flag} ${value}`, `${doc}${remark} [${variable}]`);
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
-  return key === 'settingsFile' ? onlyOnce(option) : option;
+  if (key === 'settingsFile') return onlyOnce(option);
+  // The values of a repeated list add up. Any other flag keeps its last value.
+  return option.argParser((text: string, earlier: unknown) => {
+    const addsUp = typeof earlier === 'string' && earlier !== '' && Array.isArray(kind.parse(text));
+    return addsUp ? [...new Set(`${earlier},${text}`.split(','))].join(',') : text;
+  });
 }

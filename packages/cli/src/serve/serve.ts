@@ -11,7 +11,6 @@ import {
   configJson,
   configTable,
   type EtcdOptions,
-  flagName,
   parseConfig,
   type SettingKey,
   settings,
@@ -83,12 +82,12 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   });
 }
 
-/** Adds the flag to each variable in a message, where nobody could guess one from the other. */
+/** Adds the flag to the variables in a message that people often give as flags. */
 function withFlags(message: string): string {
   let result = message;
-  for (const { name, flag } of Object.values(settings)) {
-    const isPlain = flagName(name).endsWith(flag) || new RegExp(`--${flag}(?![\\w-])`).test(message);
-    if (!isPlain) result = result.replace(new RegExp(`\\b${name}(?= |$)(?! \\()`), `${name} (--${flag})`);
+  for (const { name, variable, flag } of Object.values(settings)) {
+    const isClear = name === variable || new RegExp(`--${flag}(?![\\w-])`).test(message);
+    if (!isClear) result = result.replace(new RegExp(`\\b${variable}(?= |$)(?! \\()`), `${variable} (--${flag})`);
   }
   return result;
 }

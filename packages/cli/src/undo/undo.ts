@@ -31,7 +31,7 @@ const SHOWN_MAX = 20;
 const RETRY_MS = 500;
 /** Milliseconds for which the command waits to learn whether the past is still there. */
 const PROBE_MS = 3000;
-const FULL = 'the store has reached its quota: raise QUORATE_QUOTA_BYTES';
+const FULL = 'the store has reached its quota: raise QUORATE_QUOTA';
 const IN_DOUBT =
   'nothing was changed: that state is in doubt, as the warning says. To use it anyway, check the keys, and confirm in a terminal, without --yes';
 

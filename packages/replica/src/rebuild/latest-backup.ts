@@ -77,7 +77,7 @@ export class LatestBackup {
     // A writer that no address leads to, such as a lone embedded member, shows itself only by its uploads.
     if (await isGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
-        'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in SERVICE_RAFT_JOIN_ADDR',
+        'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',
       );
     }
     const report = await renew(rebuilt);

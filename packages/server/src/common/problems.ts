@@ -19,7 +19,7 @@ export const MEMBER_DIFFERS_PAGE = 'docs/operating/emergencies/member-differs.md
 export const MAKE_ROOM = 'run `quorate del --prefix PREFIX` and then `quorate compact`';
 export const RUNS_ALONE =
   'this member runs alone, without a peer port: restart it with --peer-listen and --bootstrap-expect 1 before another member joins';
-export const QUOTA_REMEDY: string = `${MAKE_ROOM}, or raise QUORATE_QUOTA_BYTES (--quota, or --quota-backend-bytes of quorate-etcd)`;
+export const QUOTA_REMEDY: string = `${MAKE_ROOM}, or raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)`;
 
 /** Returns one problem for each alarm that any of the members knows. */
 export function alarmProblems(

@@ -7,7 +7,7 @@
  */
 
 import { messageOf } from '@quorate/api/common/errors';
-import { formatAddress, isUnspecified, parseAddress } from './address.js';
+import { formatAddress, isLoopback, isUnspecified, parseAddress } from './address.js';
 import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
 import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
@@ -37,9 +37,11 @@ import {
   assignedIn,
   gluedSecretIn,
   holdsAssignment,
+  IMAGE_DEFAULTS,
   isIgnored,
   lettersOf,
   misspeltAs,
+  PLAIN_NAMES,
   PROTECTING,
   protectionMeantBy,
   VARIABLES,
@@ -67,6 +69,8 @@ export interface ConfigSources {
 export interface ConfigEntry {
   readonly key: SettingKey;
   readonly name: string;
+  /** The variable as the user spelt it, or else the one that is named after the flag. @internal */
+  readonly variable?: string;
   /** The value as text, or undefined if it is not set. */
   readonly value: string | undefined;
   /** Where the value came from: `flag --x`, `environment`, `default`, or the env file's path. A derived value names its source setting. */
@@ -87,6 +91,8 @@ interface Found {
   /** Possible interpretations of the raw value (see readings.ts). Never empty. */
   readonly readings: readonly string[];
   readonly origin: string;
+  /** The variable that holds the value, unless a flag or a secret's own file does. */
+  readonly variable?: string;
   /** Line number, if the value comes from a file. */
   readonly line?: number | undefined;
   /** Whether the value is the content of a secret's own file. */
@@ -102,10 +108,11 @@ const LIKELY_QUOTA_BYTES_MIN = 16_384;
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
-export function parseConfig(sources: ConfigSources): ConfigResult {
+export function parseConfig(given: ConfigSources): ConfigResult {
   const errors: string[] = [];
   const warnings: string[] = [];
-  const file = readFiles(sources, { errors, warnings });
+  const file = readFiles(given, { errors, warnings });
+  const sources = withoutUnusedPeerDefault(given, file);
   const isFileWhole = errors.length === 0;
   reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
   reportLost(sources, file, { errors, warnings });
@@ -114,7 +121,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findValue(key, setting, sources, file, { errors, warnings });
+    const found = findValue(key, setting, sources, file, { errors, warnings }, values);
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
       unexpanded.push(setting.name);
     const used = found && usedReading(key, found, values, sources);
@@ -126,6 +133,7 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     entries.push({
       key,
       name: setting.name,
+      variable: found?.variable ?? setting.variable,
       value: value === undefined ? undefined : setting.kind.format(value),
       origin: found?.origin ?? (isForPeople ? 'default in a terminal' : 'default'),
       secret: setting.secret,
@@ -142,6 +150,15 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
     entries,
     warnings,
   };
+}
+
+/** Drops the image's peer address unless another setting asks for a cluster, so that a member can run alone in the image too. */
+function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
+  const { variable } = settings.raftAddress;
+  if (sources.env[variable] !== IMAGE_DEFAULTS[variable]) return sources;
+  const without = { ...sources, env: { ...sources.env, [variable]: undefined } };
+  const keys = ['raftAddress', 'raftAdvertiseAddress', 'raftJoinAddresses', 'raftLeader', 'expect'] as const;
+  return keys.some((key) => find(settings[key].name, sources.flags[key], without, file)) ? sources : without;
 }
 
 /** Reports a secret that looks like a placeholder, and returns whether no new secret may be made of it. */
@@ -216,7 +233,7 @@ export function withSettingsFile(config: Config, readFile: ConfigSources['readFi
       const found = findIn(file, name);
       if (found === undefined) continue;
       if (setting.live) values[key] = valueOf(setting, found, errors, warnings);
-      else warnings.push(`${file.path}: ${name} is ignored: it needs \`quorate serve\``);
+      else warnings.push(`${file.path}: ${found.variable} is ignored: it needs \`quorate serve\``);
     }
   }
   if (errors.length > 0) return { ok: false, errors, warnings };
@@ -241,6 +258,10 @@ function awsVariablesIn({ values, overriding }: Files): AwsVariables {
 
 function readFiles(sources: ConfigSources, problems: Problems): Files {
   const file = readEnvFile(sources, '--env-file', problems);
+  // An image's default is there to be overridden.
+  const typed = (name: string): string | undefined =>
+    sources.env[name] === IMAGE_DEFAULTS[name] ? undefined : sources.env[name];
+  problems.warnings.push(...differingSpellings('environment', typed));
   const joined = joinedVariables(sources.env);
   problems.errors.push(...joined);
   // The name of the settings file may be one of those, and an error would show it.
@@ -294,7 +315,15 @@ function readEnvFile(
     const capital = name.toUpperCase();
     if (!values.has(capital)) values.set(capital, value);
   }
+  warnings.push(...differingSpellings(path, (name) => values.get(name)?.readings.at(-1)));
   return { path, values };
+}
+
+/** Returns a warning for each setting whose two variables differ within one source. */
+function differingSpellings(place: string, textOf: (name: string) => string | undefined): readonly string[] {
+  return [...PLAIN_NAMES]
+    .filter(([older, plain]) => textOf(plain) && textOf(older) !== undefined && textOf(older) !== textOf(plain))
+    .map(([older, plain]) => `${place}: ${older} overrides ${plain}: they are one setting, so set only one of the two`);
 }
 
 function namesIn(values: Readonly<Record<string, string | undefined>>, pattern: RegExp): readonly string[] {
@@ -394,9 +423,19 @@ function findValue(
   sources: ConfigSources,
   file: Files,
   problems: Problems,
+  earlier: Partial<Record<SettingKey, unknown>> = {},
 ): Found | undefined {
   const [name = '', fileVariable] = variablesOf(setting);
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
+  const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
+  if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
+    // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The member of its env file must not start empty.
+    const isOnDisk = (found: Found): boolean => usedReading(key, found, earlier, sources) !== undefined;
+    const keepsOlder = !isOnDisk(given) && (isOnDisk(older) || readValue(setting, given).problem === 'invalid');
+    const [used, unused] = keepsOlder ? [older, given] : [given, older];
+    problems.warnings.push(`${used.variable} (${placeOf(used)}) overrides ${unused.variable} (${placeOf(unused)})`);
+    return used;
+  }
   const named = fileVariable === undefined ? undefined : find(fileVariable, undefined, sources, file);
   const isProtecting = setting.secret || PROTECTING.includes(name);
   if (isProtecting && given === undefined && named === undefined) reportEmpty(setting, sources, file, problems);
@@ -413,7 +452,7 @@ function findValue(
   }
 }
 
-/** An empty value counts as not set: `SERVICE_RAFT_JOIN_ADDR=` in an env file means "no address". In the settings file, it restores the default. */
+/** An empty value counts as not set: `QUORATE_JOIN=` in an env file means "no address". In the settings file, it restores the default. */
 function find(
   name: string,
   flag: string | undefined,
@@ -422,19 +461,23 @@ function find(
   isAsWritten: (text: string) => boolean = () => false,
 ): Found | undefined {
   if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
-  if (file.overriding?.values.has(name) === true) return findIn(file.overriding, name);
-  const text = sources.env[name] ?? '';
+  const plain = PLAIN_NAMES.get(name) ?? name;
+  if (file.overriding?.values.has(name) || file.overriding?.values.has(plain)) return findIn(file.overriding, name);
+  // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` takes back the image's default.
+  const variable = sources.env[name] === undefined ? plain : name;
+  const text = sources.env[variable] ?? '';
   const line = withoutFileMarks(text);
-  const variable = isAsWritten(line) ? [line] : readingsOfVariable(text);
-  if (variable.at(-1) !== '') return { readings: variable, origin: 'environment' };
+  const readings = isAsWritten(line) ? [line] : readingsOfVariable(text);
+  if (readings.at(-1) !== '') return { readings, variable, origin: 'environment' };
   return findIn(file, name);
 }
 
 function findIn(file: ReadFile, name: string): Found | undefined {
-  const value = file.values.get(name);
+  const variable = file.values.has(name) ? name : (PLAIN_NAMES.get(name) ?? name);
+  const value = file.values.get(variable);
   return value === undefined || value.readings.at(-1) === ''
     ? undefined
-    : { readings: value.readings, origin: file.path, line: value.line };
+    : { readings: value.readings, variable, origin: file.path, line: value.line };
 }
 
 /**
@@ -461,7 +504,9 @@ function placeOf({ origin, line }: Found): string {
 function valueOf(setting: Setting<unknown>, found: Found, errors: string[], warnings: string[]): unknown {
   const { value, problem } = readValue(setting, found);
   if (problem !== undefined) {
-    (value === undefined ? errors : warnings).push(`${setting.name} (${placeOf(found)})${PROBLEMS[problem](setting)}`);
+    (value === undefined ? errors : warnings).push(
+      `${found.variable ?? setting.variable} (${placeOf(found)})${PROBLEMS[problem](setting)}`,
+    );
   }
   return value;
 }
@@ -504,18 +549,19 @@ function derive(
   };
   const server = config.serverAddress === undefined ? undefined : parseAddress(config.serverAddress);
   if (server !== undefined && config.advertiseAddress === undefined && 'advertiseAddress' in values) {
-    const advertised = isUnspecified(server) ? { host: 'localhost', port: server.port } : server;
-    fill('advertiseAddress', server.port === 0 ? '' : formatAddress(advertised), 'from SERVER_ADDRESS');
-    if (advertised !== server) {
+    const peerHost = reachableHost(config.raftAdvertiseAddress ?? config.raftAddress ?? '', server.host);
+    const advertised = isUnspecified(server) ? { host: peerHost ?? 'localhost', port: server.port } : server;
+    fill('advertiseAddress', server.port === 0 ? '' : formatAddress(advertised), `from ${settings.serverAddress.name}`);
+    if (advertised !== server && peerHost === undefined) {
       warnings.push(
-        `SERVER_ADDRESS ${config.serverAddress} means every interface, which clients cannot connect to; ` +
-          `${formatAddress(advertised)} is advertised instead: set QUORATE_ADVERTISE_ADDRESS if they are on other machines`,
+        `QUORATE_LISTEN ${config.serverAddress} means every interface, which clients cannot connect to; ` +
+          `${formatAddress(advertised)} is advertised instead: set QUORATE_ADVERTISE if they are on other machines`,
       );
     }
   }
   const raft = config.raftAddress === undefined ? undefined : parseAddress(config.raftAddress);
   if (raft !== undefined && config.raftAdvertiseAddress === undefined && 'raftAdvertiseAddress' in values) {
-    fill('raftAdvertiseAddress', formatAddress(raft), 'from SERVICE_RAFT_ADDR');
+    fill('raftAdvertiseAddress', formatAddress(raft), `from ${settings.raftAddress.name}`);
   }
   const certAuth = entries.find((entry) => entry.key === 'tlsClientCertAuth');
   if (config.rootCertificate === true && certAuth?.origin === 'default') {
@@ -525,11 +571,18 @@ function derive(
   const advertised = config.raftAdvertiseAddress === undefined ? undefined : parseAddress(config.raftAdvertiseAddress);
   if (advertised !== undefined && isUnspecified(advertised)) {
     errors.push(
-      `SERVICE_RAFT_ADDR ${formatAddress(advertised)} means every interface, which other members cannot connect to; ` +
-        'set QUORATE_RAFT_ADVERTISE_ADDRESS to the host:port that they can reach',
+      `QUORATE_PEER_LISTEN ${formatAddress(advertised)} means every interface, which other members cannot connect to; ` +
+        'set QUORATE_PEER_ADVERTISE to the host:port that they can reach',
     );
   }
   return config;
+}
+
+/** Returns the host of the peer address, if other machines can reach a listener at `wildcard` by that host. 0.0.0.0 takes only IPv4. */
+function reachableHost(peerAddress: string, wildcard: string): string | undefined {
+  const peer = parseAddress(peerAddress);
+  if (peer === undefined || isUnspecified(peer) || isLoopback(peerAddress)) return undefined;
+  return wildcard === '0.0.0.0' && peer.host.includes(':') ? undefined : peer.host;
 }
 
 /** Checks that the settings are consistent with each other. Skips settings that failed to parse. */
@@ -560,14 +613,14 @@ function checkRelations(config: Partial<Config>, errors: string[], warnings: str
     }
   }
   if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN)
-    warnings.push(`QUORATE_QUOTA_BYTES is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
+    warnings.push(`QUORATE_QUOTA is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
   checkTlsRelations(config, errors, warnings);
   checkRootRelations(config, errors, warnings);
   checkBackupRelations(config, errors, warnings);
   if (config.debug === true) return;
   checkFounding(config, errors);
   if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {
-    errors.push(`SERVICE_RAFT_ADDR and SERVER_ADDRESS are both ${config.raftAddress}: they need different ports`);
+    errors.push(`QUORATE_PEER_LISTEN and QUORATE_LISTEN are both ${config.raftAddress}: they need different ports`);
   }
 }
 
@@ -575,12 +628,12 @@ function checkFounding({ expect, raftLeader, raftJoinAddresses }: Partial<Config
   if (expect === undefined) return;
   if (raftLeader === true) {
     errors.push(
-      'SERVICE_RAFT_LEADER true names one member that bootstraps the cluster, QUORATE_EXPECT lets all of them bootstrap it: set only one of the two',
+      'QUORATE_BOOTSTRAP true names one member that bootstraps the cluster, QUORATE_BOOTSTRAP_EXPECT lets all of them bootstrap it: set only one of the two',
     );
   }
   if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {
     errors.push(
-      `QUORATE_EXPECT ${expect} needs the client addresses of all ${expect} members in SERVICE_RAFT_JOIN_ADDR (a member may leave out its own), ` +
+      `QUORATE_BOOTSTRAP_EXPECT ${expect} needs the client addresses of all ${expect} members in QUORATE_JOIN (a member may leave out its own), ` +
         `and ${raftJoinAddresses.length} are there`,
     );
   }

@@ -10,10 +10,15 @@ function shown(entry: ConfigEntry): string {
 }
 
 export function configTable(entries: readonly ConfigEntry[]): string {
-  const nameWidth = Math.max(...entries.map((entry) => entry.name.length), 0);
+  const nameOf = (entry: ConfigEntry): string => entry.variable ?? entry.name;
+  const originOf = ({ origin }: ConfigEntry): string => {
+    const source = entries.find(({ name }) => origin === `from ${name}`);
+    return source === undefined ? origin : `from ${nameOf(source)}`;
+  };
+  const nameWidth = Math.max(...entries.map((entry) => nameOf(entry).length), 0);
   const valueWidth = Math.max(...entries.map((entry) => shown(entry).length), 0);
   return entries
-    .map((entry) => `${entry.name.padEnd(nameWidth)}  ${shown(entry).padEnd(valueWidth)}  ${entry.origin}\n`)
+    .map((entry) => `${nameOf(entry).padEnd(nameWidth)}  ${shown(entry).padEnd(valueWidth)}  ${originOf(entry)}\n`)
     .join('');
 }
 

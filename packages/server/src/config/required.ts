@@ -8,10 +8,10 @@ import { type SettingKey, settingKeys, settings } from './settings.js';
 type Values = Readonly<Partial<Record<SettingKey, unknown>>>;
 
 const NO_WAY_IN =
-  'SERVICE_RAFT_LEADER is required unless QUORATE_EXPECT or SERVICE_RAFT_JOIN_ADDR is set: ' +
+  'QUORATE_BOOTSTRAP is required unless QUORATE_BOOTSTRAP_EXPECT or QUORATE_JOIN is set: ' +
   'a member with a peer address must bootstrap a cluster or join one';
 const NO_PEER_ADDRESS =
-  'SERVICE_RAFT_ADDR is required: a member that bootstraps or joins a cluster needs a host:port for the other members, such as localhost:21001';
+  'QUORATE_PEER_LISTEN is required: a member that bootstraps or joins a cluster needs a host:port for the other members, such as localhost:21001';
 
 /** Returns an error for each setting that is missing. */
 export function missingSettings(values: Values): readonly string[] {
@@ -19,10 +19,10 @@ export function missingSettings(values: Values): readonly string[] {
   const lacksWayIn = lacks('raftLeader') && lacks('expect') && lacks('raftJoinAddresses');
   const isAlone = lacksWayIn && lacks('raftAddress') && lacks('raftAdvertiseAddress');
   return settingKeys.filter(lacks).flatMap((key) => {
-    const { name, flag, required, kind } = settings[key];
+    const { variable, flag, required, kind } = settings[key];
     if (required === 'no' || (required !== 'always' && values.debug === true)) return [];
     if (key === 'raftLeader') return lacksWayIn && !isAlone ? NO_WAY_IN : [];
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
-    return `${name} is required: set it, or give --${flag}; allowed: ${kind.allowed}`;
+    return `${variable} is required: set it, or give --${flag}; allowed: ${kind.allowed}`;
   });
 }

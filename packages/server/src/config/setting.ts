@@ -3,8 +3,10 @@ import type { OpenOptions } from '@quorate/replica';
 import type { Kind } from './kinds.js';
 
 export interface Setting<T> {
-  /** Environment variable. */
+  /** Environment variable. If the setting has two, this is the older one, which is also its key in JSON and in log fields. */
   readonly name: string;
+  /** The variable that is named after the flag, which the manual and messages use. For most settings it equals `name`. @internal */
+  readonly variable: string;
   /** Flag of `quorate serve`, without its dashes. By default, the variable in lower case with dashes, and without `QUORATE_`. @internal */
   readonly flag: string;
   readonly kind: Kind<T>;
@@ -13,7 +15,7 @@ export interface Setting<T> {
   /**
    * When the user must provide this setting:
    * - `raft`: required unless SERVICE_DEBUG is set. A member that runs alone needs no peer address either.
-   * - `founder`: required of a member with a peer address, unless QUORATE_EXPECT or SERVICE_RAFT_JOIN_ADDR is set.
+   * - `founder`: required of a member with a peer address, unless QUORATE_BOOTSTRAP_EXPECT or QUORATE_JOIN is set.
    */
   readonly required: 'always' | 'raft' | 'founder' | 'no';
   /** One-line description, shown in `--help` and in the documentation. */
@@ -35,11 +37,14 @@ type OptionOf<T> = {
   readonly [K in keyof OpenOptions]-?: T extends NonNullable<OpenOptions[K]> ? K : never;
 }[keyof OpenOptions];
 
-type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'kind' | 'doc' | 'option'>> & { readonly option?: OptionOf<T> };
+type Extras<T> = Partial<Omit<Setting<T>, 'name' | 'variable' | 'kind' | 'doc' | 'option'>> & {
+  readonly option?: OptionOf<T>;
+};
 
 export function setting<T>(name: string, kind: Kind<T>, doc: string, extras: Extras<T> = {}): Setting<T> {
   const flag = flagName(name).replace(/^quorate-/, '');
-  return { name, flag, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
+  const variable = extras.flag === undefined ? name : `QUORATE_${extras.flag.toUpperCase().replaceAll('-', '_')}`;
+  return { name, variable, flag, kind, doc, default: undefined, required: 'no', secret: false, ...extras };
 }
 
 /** Converts a variable name to a flag name. Example: `SERVER_ADDRESS` becomes `server-address`. */

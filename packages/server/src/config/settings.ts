@@ -34,7 +34,7 @@ export const VALUE_BYTES_CEILING: number = 8 * MEBIBYTE;
 export const JSON_BYTES_PER_BYTE_MAX = 6;
 
 /**
- * The validated settings. If SERVER_ADDRESS has port 0, `advertiseAddress` is '' because the port is not known yet. parseConfig() fills in
+ * The validated settings. If QUORATE_LISTEN has port 0, `advertiseAddress` is '' because the port is not known yet. parseConfig() fills in
  * every default. A program that builds this object may leave out the optional fields, so a new setting must be optional.
  */
 export interface Config
@@ -194,7 +194,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   removeAbsentAfterMs: setting(
     'QUORATE_REMOVE_ABSENT_AFTER',
     duration(1000, 1000 * HOUR_MS),
-    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_EXPECT voters (at least 3)',
+    'the leader removes members that are silent for this long, such as 10m, but keeps QUORATE_BOOTSTRAP_EXPECT voters (at least 3)',
     { etcd: 'ignored' },
   ),
   raftTimeoutMs: setting('SERVICE_RAFT_TIMEOUT', duration(1, HOUR_MS), 'longest time to join, and for one write', {
@@ -209,7 +209,7 @@ export const settings: { readonly [K in SettingKey]: Setting<NonNullable<Config[
   advertiseAddress: setting(
     'QUORATE_ADVERTISE_ADDRESS',
     address(1),
-    'host:port at which others reach the client port; default: the address that it listens on',
+    'host:port at which others reach the client port; default: the address that it listens on, with the host of the peer address in place of 0.0.0.0',
     { flag: 'advertise', etcd: '--advertise-client-urls' },
   ),
   raftAdvertiseAddress: setting(

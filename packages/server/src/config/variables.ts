@@ -10,8 +10,21 @@ export function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 's
   return secret ? [name, `${name}_FILE`] : [name];
 }
 
+/** The variable that is named after the flag, by the older variable of the same setting. */
+export const PLAIN_NAMES: ReadonlyMap<string, string> = new Map(
+  Object.values(settings).flatMap(({ name, variable }) => (name === variable ? [] : [[name, variable]])),
+);
+
+/** The defaults that deploy/Dockerfile puts into the environment. */
+export const IMAGE_DEFAULTS: Readonly<Record<string, string>> = {
+  QUORATE_LISTEN: ':2379',
+  QUORATE_PEER_LISTEN: ':2380',
+  QUORATE_DATA_DIR: '/data/member',
+};
+
 export const VARIABLES: readonly string[] = [
   ...settingKeys.flatMap((key) => variablesOf(settings[key])),
+  ...PLAIN_NAMES.values(),
   ...OTHER_VARIABLES,
 ];
 
@@ -90,6 +103,7 @@ export function protectionMeantBy(
 
 /** The end of a sentence about a variable that is no setting. */
 export function isIgnored(variable: string): string {
-  const suggestion = nearest(variable.toUpperCase(), VARIABLES);
+  const capitals = variable.toUpperCase();
+  const suggestion = VARIABLES.find((name) => capitals === `QUORATE_${name}`) ?? nearest(capitals, VARIABLES);
   return `is not a setting and is ignored${suggestion === undefined ? '' : `; did you mean ${suggestion}?`}`;
 }

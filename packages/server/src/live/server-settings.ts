@@ -16,7 +16,7 @@ export interface LiveParts {
   readonly http: HttpServer;
   /** The object from which the key API reads its limits. */
   readonly limits: Limits;
-  /** The quota of etcd's flag, which applies while QUORATE_QUOTA_BYTES is not set. */
+  /** The quota of etcd's flag, which applies while QUORATE_QUOTA is not set. */
   readonly quotaBytes: number | undefined;
 }
 

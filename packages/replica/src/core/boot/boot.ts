@@ -123,7 +123,7 @@ function* initialise(seams: BootSeams, { identity, batch, restored }: Membership
 const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
 
 const RENAME_ADVICE =
-  "start it under that name (SERVICE_RAFT_NODE_ID, quorate-etcd's --name, or the option name), or restore with --name to choose another";
+  "start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name), or restore with --name to choose another";
 /** The name of a member that `open()` was given no name for. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';

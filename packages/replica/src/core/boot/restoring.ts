@@ -67,7 +67,7 @@ export class Restoring {
       this.#living = former;
       const reason =
         `member ${memberIdText(living.id)} of the cluster that wrote the backup still runs at ${living.address}, and may have newer ` +
-        'data. To join that cluster, restart with join addresses (SERVICE_RAFT_JOIN_ADDR). If it has lost its majority, see ' +
+        'data. To join that cluster, restart with join addresses (QUORATE_JOIN). If it has lost its majority, see ' +
         'docs/operating/emergencies/lost-majority.md';
       trace.event('waiting-to-restore', { reason });
       return undefined;
