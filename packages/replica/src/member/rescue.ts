@@ -1,5 +1,6 @@
 /**
- * Saves the memory of a sole voter that stops without its files, as a backup outside the data directory.
+ * Saves the memory of a member that stops without its files, as a backup outside the data directory. Every member does so, because one
+ * cleanup may reach all machines. A server's before-bootstrap.ts recognizes the backup by its name.
  *
  * The work blocks the thread on purpose: a program may exit at its first failed call, and would take the only copy of the data with it.
  */
@@ -22,11 +23,14 @@ export interface RescuedMember extends DirectoryIds {
   readonly startIndex: number;
 }
 
+const REPLACE = 'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
+const RESTORE_ONE =
+  'Restore only if all have lost it, and only the newest backup: the one with the highest revision in `quorate snapshot status`';
+
 /** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
 export function rescue(state: StateMachine, member: RescuedMember): string {
   const { dir, memberId, name, peerAddress, startIndex } = member;
-  if (state.config.voters.some((id) => id !== memberId))
-    return 'The other members have the data: see "Replace a lost disk" in docs/operating/membership.md';
+  const isAlone = state.config.voters.every((id) => id === memberId);
   const peerUrls = state.directory.get(memberId)?.peerUrls?.join() || `http://${peerAddress}`;
   const flags = [
     '--data-dir',
@@ -35,10 +39,9 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     name,
     ...(peerAddress ? ['--initial-advertise-peer-urls', peerUrls] : []),
   ];
-  const saved =
-    state.appliedIndex < startIndex
-      ? 'The member was still starting, so only a part of its data'
-      : 'Every write acknowledged so far';
+  const held = isAlone ? 'Every write acknowledged so far' : "This member's data";
+  const when = isAlone ? 'If you need it' : `${REPLACE}. ${RESTORE_ONE}. If that is this one`;
+  const saved = state.appliedIndex < startIndex ? 'The member was still starting, so only a part of its data' : held;
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {
     const file = join(folder, `${basename(dir)}.rescued-${Date.now()}-${memberId.toString(16)}.db`);
@@ -47,12 +50,13 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
       const place =
         failures.length === 0 ? 'next to the directory' : `among the temporary files, so copy it soon (${failures[0]})`;
       const command = ['quorate', 'snapshot', 'restore', file, ...flags].map(shellWord).join(' ');
-      return `${saved} is in a backup ${place}. If you need it, keep the member stopped, set aside anything in the directory, and run: ${command}`;
+      return `${saved} is in a backup ${place}. ${when}, keep the member stopped, set aside anything in the directory, and run: ${command}`;
     } catch (error) {
       failures.push(messageOf(error));
     }
   }
-  return `No backup could be saved (${failures.join('; ')}). Unless the directory was moved, restore an earlier backup`;
+  const advice = isAlone ? 'Unless the directory was moved, restore an earlier backup' : REPLACE;
+  return `No backup could be saved (${failures.join('; ')}). ${advice}`;
 }
 
 function writeBackup(file: string, state: StateMachine, { clusterId, memberId }: DirectoryIds): void {

@@ -1,4 +1,6 @@
 /** The last checks of a server that has an empty data directory, and is about to bootstrap a cluster. */
+import { readdir, realpath } from 'node:fs/promises';
+import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { OpenOptions } from '@quorate/replica';
 import { type Config, runsAlone } from '../config/settings.js';
@@ -12,7 +14,7 @@ const DIALLED =
   'the data directory is empty, but a running cluster dials this peer address, so this member waits and bootstraps no second one';
 const NEW_STORE =
   'the data directory is empty, and neither --peer-listen nor --join is set: creating a new store, which runs alone';
-const JOIN = 'restart the member with the client addresses of the others in SERVICE_RAFT_JOIN_ADDR';
+const JOIN = 'restart the member with the client addresses of the others in --join';
 const JOIN_AS_ETCD =
   'remove and add the member with etcdctl, and restart it with all members in --initial-cluster and with --initial-cluster-state existing';
 
@@ -26,11 +28,27 @@ interface StartingServer {
 export function beforeBootstrap(config: Config, server: StartingServer): NonNullable<OpenOptions['beforeBootstrap']> {
   return async (findCaller, isAlone) => {
     refuseUnexpanded(config, ['rootPassword', 'joinToken']);
-    if (runsAlone(config)) server.log.warn(NEW_STORE);
     if (isAlone) server.api.leaveNoCluster();
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);
+    // This check follows the search for a caller: beside a running cluster, a restore would make a second one.
+    await refuseBesideRescue(config);
+    if (runsAlone(config)) server.log.warn(NEW_STORE);
   };
+}
+
+/** A supervisor restarts a member that has lost its directory. A new store would then serve no keys, and ask for no login. */
+async function refuseBesideRescue({ raftStoreDir = '.' }: Config): Promise<void> {
+  const { dir, base } = path.parse(await realpath(raftStoreDir));
+  // The member's user need not have permission to list the parent directory.
+  const names = await readdir(dir).catch(() => []);
+  const file = names.toSorted().findLast((name) => name.startsWith(`${base}.rescued-`) && name.endsWith('.db'));
+  if (file === undefined) return;
+  throw new Error(
+    `this member lost its data directory and saved the data in ${path.join(dir, file)}, so it creates no empty store. ` +
+      'To get the data back, follow the error that the member logged then, which ends with a `quorate snapshot restore` command ' +
+      '("A removed directory" in docs/operating/emergencies/member-differs.md). To start empty, delete that file',
+  );
 }
 
 /**

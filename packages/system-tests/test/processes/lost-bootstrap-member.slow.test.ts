@@ -83,7 +83,7 @@ it('a first member without join addresses bootstraps no second cluster while its
   const outdated = `${first.address},${await nobodyAt()}`;
   for (const flags of [[], ['--service-raft-join-addr', outdated, '--service-raft-timeout', '2s']]) {
     first.start(...flags);
-    await first.waitLog(/a running cluster dials this peer address.*SERVICE_RAFT_JOIN_ADDR/);
+    await first.waitLog(/a running cluster dials this peer address.*--join/);
     expectStatus(await first.call(put), 503);
     await first.kill('SIGTERM');
   }

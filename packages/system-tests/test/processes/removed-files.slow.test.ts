@@ -64,18 +64,44 @@ for (const first of ['lock-', 'wal', 'identity']) {
   });
 }
 
-test('a member of three stops without a backup if its directory is removed, and joins again', async (t) => {
+test('a member of three stops if its directory is removed, and joins again', async (t) => {
   const cluster = await startCluster({ size: 3 });
   t.after(() => cluster.stop());
   await underLoad(cluster, async () => {
     const member = cluster.members[2] ?? assert.fail();
     rmSync(member.dataDirectory, { recursive: true, maxRetries: 3 });
     assert.equal((await member.waitExit()).code, 1);
-    await member.waitLog(/The other members have the data/);
-    assert.doesNotMatch(readdirSync(cluster.folder).join(), /rescued/);
+    await member.waitLog(/If other members still have the data, follow "Replace a lost disk"/);
+    assert.match(readdirSync(cluster.folder).join(), /rescued/);
     await bringAllBack(cluster);
   });
 });
+
+for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
+  test(`three members that lose their directories do not restart empty, and one backup restores all: ${JSON.stringify(env)}`, async (t) => {
+    const cluster = await startCluster({ size: 3, env });
+    t.after(() => cluster.stop());
+    const { members } = cluster;
+    const endpoints = ['-e', cluster.addresses().join()];
+    await quorate(['put', 'order', 'paid', ...endpoints]);
+    await cluster.waitConverged();
+    for (const member of members) rmSync(member.dataDirectory, { recursive: true, maxRetries: 3 });
+    await Promise.all(members.map((member) => member.waitExit()));
+    assert.equal(readdirSync(cluster.folder).filter((name) => name.includes('.rescued-')).length, 3);
+    const first = cluster.member('node1');
+    const advice = await first.waitLog(/^quorate: this member/);
+
+    for (const member of members) member.start();
+    const isRefused = async () => members.some((member) => member.logText(10).includes('creates no empty store'));
+    await cluster.waitFor(isRefused, 'a member refuses to bootstrap');
+    await Promise.all(members.map((member) => member.kill('SIGKILL')));
+
+    rmSync(first.dataDirectory, { recursive: true, force: true });
+    await runAdvice(advice);
+    await bringAllBack(cluster);
+    assert.equal((await quorate(['get', 'order', ...endpoints])).out.trim(), 'paid');
+  });
+}
 
 test('the command in the error of an embedded store restores keys and users, whatever the path', async (t) => {
   const root = mkdtempSync(path.join(tmpdir(), 'quorate-removed-'));
