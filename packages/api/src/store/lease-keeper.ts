@@ -9,7 +9,7 @@ import type { CallOptions } from '../arguments/call-options.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 import { punctual } from '../common/signals.js';
-import { wakeful } from '../common/wakeful-clock.js';
+import { machineUptimeMs, wakeful } from '../common/wakeful-clock.js';
 import type { GrantCall, GrantedLease, LeaseBackend, TimeToLive } from './backend.js';
 
 /** A lease is renewed 3 times per TTL. A failed renewal is retried after 1/20 of the TTL. */
@@ -71,7 +71,7 @@ export class LeaseKeeper implements LeaseBackend {
   constructor(clock: Clock, calls: LeaseCalls) {
     const { isElsewhere } = calls;
     this.#clock = isElsewhere
-      ? { nowMs: wakeful(clock, isElsewhere), after: (...given) => clock.after(...given) }
+      ? { nowMs: wakeful(clock, isElsewhere, machineUptimeMs), after: (...given) => clock.after(...given) }
       : clock;
     this.#calls = calls;
   }

@@ -1,5 +1,6 @@
 /** The lease keeper that every store has, over lease calls and a clock that the test controls. */
 import assert from 'node:assert/strict';
+import os from 'node:os';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type GrantedLease, LeaseKeeper } from '@quorate/api';
@@ -66,3 +67,18 @@ for (const isElsewhere of [true, false]) {
     assert.equal(signal.aborted, isElsewhere);
   });
 }
+
+test('a jump of the date ends a lease only if the uptime is unknown', {
+  skip: !process.getBuiltinModule,
+}, async (t) => {
+  const { clock, leases } = testStore();
+  const calls = Object.assign(Object.create(leases), { grant, isElsewhere: () => true });
+  const hold = () => new LeaseKeeper(clock, calls).grant(1, { id: 0n, keepAlive: false });
+  const uptime = t.mock.method(os, 'uptime', (): number => assert.fail('forbidden'));
+  const unknown = await hold();
+  uptime.mock.mockImplementation(() => 500);
+  const known = await hold();
+  // Only the date goes on.
+  await sleep(1_100);
+  assert.deepEqual([unknown.signal.aborted, known.signal.aborted], [true, false]);
+});
