@@ -11,7 +11,7 @@ export const TIME_HELP = `
 A time is 14:03 or 14:03:20 (today), "yesterday 14:03", "2026-03-01 14:03", or "10m ago" (s, m, h, d).
 It is in this machine's time zone, unless it ends with Z, UTC or an offset such as +01:00.`;
 
-const AGO = /^(?:(?<days>\d{1,5})d)?(?<rest>[\d.][\w.]*)? ?ago$/;
+const AGO = /^([\d.][\w.]*) ?ago$/;
 const DAY = String.raw`(?:(?<date>\d{4}-\d\d-\d\d)[t ]|(?<yesterday>yesterday) |today )?`;
 const CLOCK = String.raw`(?<clock>\d\d?:\d\d)(?<seconds>:\d\d)?(?<fraction>(?<=:\d\d:\d\d)[.,]\d{1,9})?`;
 const ZONE = String.raw`(?: ?(?<zone>z|utc|[+-](?:[01]\d|2[0-3])(?::?[0-5]\d)?))?`;
@@ -41,10 +41,8 @@ export function momentOf(dateMs: number, precision: 'seconds' | 'milliseconds' =
 }
 
 function relative(text: string, nowMs: number): number | undefined {
-  const { days, rest } = AGO.exec(text)?.groups ?? {};
-  if (days === undefined && rest === undefined) return undefined;
-  const restMs = parseDurationMs(rest ?? '0');
-  return restMs === undefined ? undefined : Math.floor(nowMs - Number(days ?? 0) * DAY_MS - restMs);
+  const agoMs = parseDurationMs(AGO.exec(text)?.[1] ?? '');
+  return agoMs === undefined ? undefined : Math.floor(nowMs - agoMs);
 }
 
 function absolute(text: string, nowMs: number): number | undefined {

@@ -26,15 +26,15 @@ export interface AwsVariables {
 }
 
 const DAY_MS = 86_400_000;
-const shorter = duration(60_000, 3_650 * DAY_MS);
+const keepRange = duration(60_000, 3_650 * DAY_MS);
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
 const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
 const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 const keep: Kind<number> = {
   allowed: 'a duration such as 7d or 36h, from 1m to 3650d',
-  parse: (given) => shorter.parse(given.replace(/^(\d{1,5})d$/, (_, days: string) => `${24 * Number(days)}h`)),
-  format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : shorter.format(valueMs)),
+  parse: keepRange.parse,
+  format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : keepRange.format(valueMs)),
 };
 
 const word = text('a value without spaces or quotes', /^[^\s"']+$/);

@@ -1,6 +1,6 @@
 /**
  * Parses and formats durations in Go's notation (`500ms`, `5s`, `1m`, `1h30m`, `1.5s`, `250µs`). As in Go's time.ParseDuration, every
- * number except 0 needs a unit.
+ * number except 0 needs a unit. Unlike Go, the parser also takes days of 24 hours (`7d`).
  */
 
 const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([
@@ -12,10 +12,11 @@ const NANOSECONDS_PER_UNIT: ReadonlyMap<string, number> = new Map([
   ['s', 1e9],
   ['m', 6e10],
   ['h', 3.6e12],
+  ['d', 8.64e13],
 ]);
 
 /** Matches one number with its unit. The sticky flag forbids gaps between matches. */
-const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)/y;
+const PART = /(\d+(?:\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h|d)/y;
 
 /** Returns the duration in milliseconds (possibly fractional), or undefined if the text is invalid. */
 export function parseDurationMs(text: string): number | undefined {

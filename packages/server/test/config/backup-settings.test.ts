@@ -59,7 +59,12 @@ test('the time to keep is given in days or as a duration', () => {
     const result = parse({ ...S3, QUORATE_BACKUP_KEEP });
     return result.ok && result.config.backupKeepMs;
   });
-  assert.deepEqual(keepMs, [30 * 86_400_000, 36 * 3_600_000, false, false]);
+  assert.deepEqual(keepMs, [30 * 86_400_000, 36 * 3_600_000, false, 36 * 3_600_000]);
+});
+
+test('the history is kept for days too', () => {
+  const result = parse({ QUORATE_HISTORY_KEEP: '7d12h' });
+  assert.equal(result.ok && result.config.historyRetentionMs, 7.5 * 86_400_000);
 });
 
 test('settings that cannot work are refused, and those that do nothing cause a warning', () => {
