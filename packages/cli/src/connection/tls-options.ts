@@ -17,6 +17,7 @@ import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import loadTls from './node-tls.cjs';
 
 export interface TlsFlags {
+  readonly tlsDir?: string;
   readonly cacert?: string;
   readonly cert?: string;
   readonly key?: string;
@@ -28,6 +29,7 @@ export type CommandTls = TlsOptions | undefined;
 
 export function addTlsOptions(command: Command): Command {
   return command
+    .addOption(new Option('--tls-dir <dir>', 'directory from `quorate certificates` [QUORATE_TLS_DIR]'))
     .addOption(new Option('--cacert <file>', 'CA of the cluster, in PEM [QUORATE_CACERT]'))
     .addOption(new Option('--cert <file>', 'client certificate, in PEM [QUORATE_CERT]'))
     .addOption(new Option('--key <file>', 'its private key [QUORATE_KEY]'))
@@ -40,7 +42,7 @@ export function addTlsOptions(command: Command): Command {
  */
 export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endpoints: readonly string[]): CommandTls {
   const variable = (name: string): string | undefined => meaningOf(io.env[name] ?? '') || undefined;
-  const dir = variable('QUORATE_TLS_DIR');
+  const dir = flags.tlsDir ?? variable('QUORATE_TLS_DIR');
   const inFolder = (file: string): string | undefined => {
     const full = dir === undefined ? undefined : path.join(dir, file);
     return full !== undefined && existsSync(full) ? full : undefined;
@@ -51,6 +53,8 @@ export function commandTls(flags: TlsFlags, io: Pick<CliIo, 'env' | 'err'>, endp
   const key = flags.key ?? variable('QUORATE_KEY') ?? inFolder(FOLDER_FILES.key(FOLDER_FILES.client));
   const isInsecure = flags.insecureSkipTlsVerify === true;
   const hasFiles = ca !== undefined || cert !== undefined || isInsecure;
+  if (flags.tlsDir !== undefined && !hasFiles)
+    throw new CliFailure(EXIT.usage, `--tls-dir: there is no ${FOLDER_FILES.ca} in ${dir}`);
   if (!given.includes('https://') && (!hasFiles || given.includes('http://'))) return undefined;
   if ((cert === undefined) !== (key === undefined))
     throw new CliFailure(EXIT.usage, '--cert and --key need each other');

@@ -51,6 +51,8 @@ test('commands reach a secured member with the directory, or with single files',
   const status = (env: Record<string, string>, ...flags: readonly string[]): ReturnType<typeof quorate> =>
     quorate(['status', '--json', '-e', endpoint, ...flags], env);
   assert.equal((await status({ QUORATE_TLS_DIR: dir })).code, 0);
+  assert.equal((await status({ QUORATE_TLS_DIR: `${dir}-other` }, '--tls-dir', dir)).code, 0);
+  assert.match((await status({}, '--tls-dir', `${dir}-other`)).err, /--tls-dir: there is no ca\.crt in /);
   assert.equal(
     (await status({}, '--cacert', file('ca.crt'), '--cert', file('client.crt'), '--key', file('client.key'))).code,
     0,
