@@ -8,7 +8,7 @@ export {
 } from './adapters/disk/blocking-writes.js';
 export { claimsIn } from './adapters/disk/directory-claim.js';
 export { DirectoryInUse, lockDirectory } from './adapters/disk/directory-lock.js';
-export { makeFolder } from './adapters/disk/make-directory.js';
+export { makeFolder, refuseTilde } from './adapters/disk/make-directory.js';
 export { holdByKernel, isHeldByKernel, SOCKET_PATH_BYTES_MAX } from './adapters/system/kernel-lock.js';
 export { operatingSystem } from './adapters/system/operating-system.js';
 export { PasswordsBusyError } from './adapters/system/password-queue.js';

@@ -1,5 +1,6 @@
 /** Passes changed settings to the parts of a running server. */
 import { directDoor, type Limits, type Member, type ServedDoor } from '@quorate/replica';
+import { memoryThere } from '@quorate/replica/starting';
 import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
 import type { SwitchedAudit } from '../auth/switched-audit.js';
@@ -8,7 +9,11 @@ import type { HttpServer } from '../listen/server.js';
 import type { Traffic } from '../traffic/traffic.js';
 import type { Reconfigurable, SettingChanges } from './live-settings.js';
 
+const QUOTA_ABOVE_MEMORY =
+  'the quota exceeds the memory of this machine or container, so the member may be killed before it refuses writes: lower --quota (--quota-backend-bytes of quorate-etcd)';
+
 export interface LiveParts {
+  readonly log: { warn(fields: object, message: string): void };
   readonly users: { readonly audit: SwitchedAudit; readonly requestLimits: RequestLimits };
   /** Throws if the file cannot be opened. */
   readonly openAudit: (config: Config) => AuditLog | undefined;
@@ -32,6 +37,7 @@ export class ServerSettings implements Reconfigurable {
   constructor(config: Config, parts: LiveParts) {
     this.#config = config;
     this.#parts = parts;
+    this.#warnOfQuota(config);
   }
 
   /** Gives the member its limits, which may have changed while it was starting. */
@@ -55,8 +61,14 @@ export class ServerSettings implements Reconfigurable {
     http.bodyBytesMax = config.bodyBytesMax;
     http.requestsMax = config.requestsMax;
     Object.assign(limits, limitsOf(config));
+    if (config.quotaBytes !== this.#config.quotaBytes) this.#warnOfQuota(config);
     this.#config = config;
     this.#limitMember();
+  }
+
+  #warnOfQuota({ quotaBytes = this.#parts.quotaBytes ?? 0 }: Config): void {
+    const { totalBytes: memoryBytes } = memoryThere();
+    if (quotaBytes > memoryBytes) this.#parts.log.warn({ quotaBytes, memoryBytes }, QUOTA_ABOVE_MEMORY);
   }
 
   #limitMember(): void {

@@ -1,9 +1,10 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
+import { refuseTilde } from '@quorate/replica/machine';
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
-import type { Config } from '../config/settings.js';
+import { type Config, settings } from '../config/settings.js';
 import { isForOperators } from '../listen/claims.js';
-import { tlsPlan } from '../tls/plan.js';
+import { type TlsPlan, tlsPlan } from '../tls/plan.js';
 import type { ServerTls } from '../tls/server-tls.js';
 import type { EtcdOptions } from './etcd-options.js';
 import type { Log } from './log.js';
@@ -46,6 +47,8 @@ export async function openTls(
   } = config;
   const addresses = [advertiseAddress, serverAddress, raftAdvertiseAddress, raftAddress].map(parseAddress);
   const hosts = addresses.flatMap((address) => (address === undefined || isUnspecified(address) ? [] : address.host));
+  // Self-signed certificates create the data directory before the member does.
+  if (own?.clients || own?.members) await refuseTilde(dir);
   const tls = await Opened.open(plan, {
     dir,
     hosts: [...new Set([...hosts, 'localhost'])],
@@ -59,8 +62,29 @@ export async function openTls(
       log.warn({ port: 'clients', remote, reason }, 'tls-refused');
       audit?.record({ user: undefined, address: remote, call: 'TLS connection', outcome: reason });
     },
-  });
+  }).catch((error: Error) => Promise.reject(namingSetting(error, plan, config, etcdOptions !== undefined)));
   for (const reason of tls.clients?.unfitFor('serverAuth') ?? [])
     log.warn({ port: 'clients', reason }, 'certificate-unfit');
   return tls;
+}
+
+const FILES = [
+  ['certFile', 'Cert'],
+  ['keyFile', 'Key'],
+  ['caFile', 'Ca'],
+  ['crlFile', 'Crl'],
+] as const;
+
+/** Adds the responsible setting to an error about a file that cannot be read. */
+function namingSetting(error: Error, plan: TlsPlan, config: Config, hasEtcdFlags: boolean): Error {
+  for (const [field, kind] of FILES) {
+    const port = [plan.members, plan.clients].find((one) => error.message.startsWith(`${one?.[field]} cannot be read`));
+    if (port === undefined) continue;
+    const key = `${port === plan.members ? 'peerTls' : 'tls'}${kind}File` as const;
+    if (hasEtcdFlags || config[key] !== undefined)
+      return new Error(`${settings[key][hasEtcdFlags ? 'etcd' : 'name']}: ${error.message}`);
+    const advice = `Copy the files that \`quorate certificates ${config.raftNodeId}\` makes there, or correct --name`;
+    return new Error(`--tls-dir (QUORATE_TLS_DIR): ${error.message}. ${advice}`);
+  }
+  return error;
 }

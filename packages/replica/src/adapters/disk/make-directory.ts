@@ -5,16 +5,25 @@
  * - It can hang if the parent exists but the directory cannot be made there, as in /proc.
  * - It reports a read-only file system as a missing file.
  */
-import { mkdir, open, stat } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { mkdir, open, readdir, stat } from 'node:fs/promises';
+import { dirname, relative, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 
 /** Creates the directory, but never its ancestor `below`. On failure, rejects with an error that names the path and the cause. */
 export async function makeFolder(folder: string, below?: string): Promise<void> {
+  if (below === undefined) await refuseTilde(folder);
   const missing = await missingFolders(folder, async (path) => path === below || (await isFolder(path)));
   for (const one of missing) await makeOne(one);
   // Sync even if the directory already existed: its creator may not have synced the directory entry.
   for (const one of new Set([...missing, folder])) await syncNameOf(one);
+}
+
+/** Refuses a new data directory in `./~`, where a start from another working directory would not find the data. */
+export async function refuseTilde(dir: string): Promise<void> {
+  // relative() throws if the working directory is gone, which must not affect other paths.
+  const given = dir.includes('~') ? relative('.', dir) : '';
+  if (given.split(sep)[0] !== '~' || (await readdir(dir).catch(() => [])).length > 0) return;
+  throw new Error(`${given} begins with ~, which only a shell expands: give the data directory's absolute path`);
 }
 
 /** Returns the path's missing directories, outermost first. Tests replace `parentOf` to simulate other platforms. */

@@ -103,6 +103,7 @@ export function assemble(
     onFault,
   });
   const changing = new ServerSettings(config, {
+    log,
     users,
     traffic,
     http,

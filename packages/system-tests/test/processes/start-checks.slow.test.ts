@@ -1,0 +1,124 @@
+/** Tests what both servers refuse or warn of at their start: a path with ~, a rescued backup, a missing certificate, a huge quota. */
+import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { tmpdir, totalmem } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { freePorts, QUORATE_ETCD, shortLived, waitUntil } from '@quorate/testkit';
+import { quorate } from '@quorate/testkit/servers/command-line';
+
+const READY = /"ready"| ready\b/;
+const TILDE = /~.data begins with ~, which only a shell expands/;
+
+/** Makes a working directory, and runs programs in it. */
+async function machine(t: TestContext, program: 'serve' | 'quorate-etcd') {
+  const cwd = mkdtempSync(path.join(tmpdir(), 'quorate-start-'));
+  const stops: (() => Promise<unknown>)[] = [];
+  t.after(() => Promise.all(stops.map((stop) => stop())).then(() => rmSync(cwd, { recursive: true })));
+  const [address = '', peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
+  const urls = [
+    `--listen-client-urls=http://${address}`,
+    `--advertise-client-urls=http://${address}`,
+    `--listen-peer-urls=http://${peer}`,
+  ];
+  const server =
+    program === 'serve' ? [...shortLived('quorate'), 'serve', '--listen', address] : [...QUORATE_ETCD, ...urls];
+
+  /** Resolves when the program has ended or is ready. */
+  async function run([file = '', ...words]: readonly string[]) {
+    const child = spawn(file, words, { cwd });
+    const ended = once(child, 'close');
+    const stop = () => Promise.all([child.kill('SIGKILL'), ended]);
+    const seen = { text: '', hasEnded: false, ended, stop };
+    stops.push(stop);
+    child.on('close', () => (seen.hasEnded = true));
+    for (const stream of [child.stdout, child.stderr]) stream.on('data', (chunk) => (seen.text += chunk));
+    await waitUntil(() => seen.hasEnded || READY.test(seen.text), 'the program ends or is ready');
+    return seen;
+  }
+  const start = (dir: string, ...flags: string[]) => run([...server, '--name=a', `--data-dir=${dir}`, ...flags]);
+  return { cwd, address, run, start };
+}
+
+for (const program of ['serve', 'quorate-etcd'] as const) {
+  test(`${program} creates no store in ./~, but opens one that is there`, async (t) => {
+    const { cwd, start } = await machine(t, program);
+    assert.match((await start('~/data')).text, TILDE);
+    assert.deepEqual(readdirSync(cwd), []);
+    await (await start('~old/data')).stop();
+    renameSync(path.join(cwd, '~old'), path.join(cwd, '~'));
+    assert.match((await start('~/data')).text, READY);
+  });
+
+  test(`${program} creates no store until its rescued backup is deleted`, async (t) => {
+    const { cwd, start } = await machine(t, program);
+    const { ended } = await start('data');
+    rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
+    await ended;
+    const refused = await start('data/');
+    const file =
+      /saved the data in (\S+), so it creates no empty store/.exec(refused.text)?.[1] ?? assert.fail(refused.text);
+    assert.deepEqual(await refused.ended, [1, null]);
+    const neighbour = await start('dat');
+    assert.match(neighbour.text, READY);
+    await neighbour.stop();
+    rmSync(file);
+    assert.match((await start('data')).text, READY);
+  });
+
+  test(`${program} warns only of a quota above the memory`, async (t) => {
+    const { start } = await machine(t, program);
+    for (const bytes of [2 ** 26, totalmem() + 1]) {
+      const { text, stop } = await start('data', `--quota${program === 'serve' ? '' : '-backend-bytes'}=${bytes}`);
+      assert.match(text, READY);
+      assert.equal(text.includes('the quota exceeds the memory'), bytes > totalmem());
+      await stop();
+    }
+  });
+}
+
+test('open(), a restore and self-signed certificates refuse an empty ./~/data too', async (t) => {
+  const { cwd, address, run, start } = await machine(t, 'serve');
+  mkdirSync(path.join(cwd, '~', 'data'), { recursive: true });
+  assert.match((await start('~/data', '--tls-auto=true')).text, TILDE);
+  for (const shared of [false, true]) {
+    const code = `import(process.argv[1]).then(({ open }) => open({ dir: '~/data', shared: ${shared} }))`;
+    assert.match((await run([process.execPath, '-e', code, import.meta.resolve('@quorate/library')])).text, TILDE);
+  }
+  await start('data');
+  await quorate(['snapshot', 'save', path.join(cwd, 'a.db'), '-e', address]);
+  assert.match((await run([...shortLived('quorate'), 'snapshot', 'restore', 'a.db', '--data-dir=~/data'])).text, TILDE);
+});
+
+test('a rescued backup does not prevent the restore of a continuous backup', async (t) => {
+  const { cwd, address, start } = await machine(t, 'serve');
+  mkdirSync(path.join(cwd, 'bucket'));
+  const url = `file://${cwd}/bucket`;
+  const flags = [`--backup-url=${url}`, '--restore=if-empty'];
+  const { ended } = await start('data', ...flags);
+  await quorate(['put', 'order', 'paid', '-e', address]);
+  const dryRun = () => quorate(['backup', 'restore', '--revision', '2', '--dry-run'], { QUORATE_BACKUP_URL: url });
+  await waitUntil(async () => (await dryRun()).code === 0, 'the put is in the bucket');
+  rmSync(path.join(cwd, 'data'), { recursive: true, maxRetries: 3 });
+  await ended;
+  assert.match(readdirSync(cwd).join(), /rescued/);
+  await start('data', ...flags);
+  assert.equal((await quorate(['get', 'order', '-e', address])).out.trim(), 'paid');
+});
+
+test('the error about a missing certificate names its setting', async (t) => {
+  const { start } = await machine(t, 'serve');
+  assert.match(
+    (await start('data', '--tls-dir=tls')).text,
+    /--tls-dir .*a\.member\.crt cannot be read.*`quorate certificates a`/,
+  );
+  assert.match(
+    (await start('data', '--tls-cert-file=c', '--tls-key-file=k')).text,
+    /QUORATE_TLS_CERT_FILE: c cannot be read/,
+  );
+  const etcd = await machine(t, 'quorate-etcd');
+  const flags = [`--listen-client-urls=https://${etcd.address}`, '--cert-file=c', '--key-file=k'];
+  assert.match((await etcd.start('data', ...flags)).text, /--cert-file: c cannot be read/);
+});
