@@ -101,7 +101,7 @@ testModes('status says what is wrong with a cluster', async (t, mode) => {
   const full = await mode.quorate(['status', '-e', address]);
   assert.match(
     full.out,
-    /^alarm NOSPACE at node1: .*: run `quorate del --prefix PREFIX` and then `quorate compact`, or raise QUORATE_QUOTA_BYTES/m,
+    /^alarm NOSPACE at node1: .*: run `quorate del --prefix PREFIX` and then `quorate compact`, or raise QUORATE_QUOTA/m,
   );
   member.alarms = [];
   member.trouble = 'no-leader';
@@ -365,7 +365,7 @@ test('serve reports a wrong configuration with exit code 2, all of it, one line 
   assert.deepEqual([code, out], [2, '']);
   assert.match(
     err,
-    /^quorate: SERVER_ADDRESS \(flag --listen\): the value is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
+    /^quorate: QUORATE_LISTEN \(flag --listen\): the value is not allowed; .*\nquorate: QUORATE_LOG_LEVEL .*\n$/,
   );
 });
 

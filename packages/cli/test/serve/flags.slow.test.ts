@@ -75,7 +75,7 @@ test("a variable's name is a flag for the same setting as the plain flag", (t) =
   const errorsWith = (flagOf: (key: (typeof settingKeys)[number]) => string) =>
     run(`serve ${settingKeys.map((key) => `--${flagOf(key)}=\u0001`).join(' ')}`).stderr;
   const plain = errorsWith((key) => settings[key].flag);
-  assert.match(plain, /SERVER_ADDRESS \(flag --listen\): the value is not allowed/);
+  assert.match(plain, /QUORATE_LISTEN \(flag --listen\): the value is not allowed/);
   assert.match(plain, /QUORATE_LOG_LEVEL \(flag --log-level\): the value is not allowed/);
   assert.equal(
     errorsWith((key) => flagName(settings[key].name)),
@@ -83,12 +83,25 @@ test("a variable's name is a flag for the same setting as the plain flag", (t) =
   );
 });
 
+test('a repeated list adds up, and any other repeated flag keeps its last value', (t) => {
+  const lists =
+    '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
+  const { stdout } = workplace(t).run(
+    `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 ${lists} --print-config`,
+  );
+  assert.match(stdout, /^QUORATE_JOIN +a:1,b:1,c:1 /m);
+  assert.match(stdout, /^QUORATE_HTTP_HOSTS +a,b /m);
+  assert.match(stdout, /^QUORATE_HTTP_ORIGINS +http:..a,http:..b /m);
+  assert.match(stdout, /^QUORATE_NAME +a /m);
+  assert.match(stdout, /^QUORATE_ADVERTISE +a:1 +from QUORATE_LISTEN$/m);
+});
+
 test('the help begins with the common flags, and an error names the flag beside the variable', (t) => {
   const { run } = workplace(t);
   const flags = [...run('serve --help').stdout.matchAll(/^ {2}(--[\w-]+)/gm)].map(([, flag]) => flag);
   assert.deepEqual(flags.slice(0, 5), ['--name', '--data-dir', '--listen', '--peer-listen', '--join']);
   const { stderr } = run('serve --name a --data-dir a --listen a:1 --join b:1');
-  assert.match(stderr, /^quorate: SERVICE_RAFT_ADDR \(--peer-listen\) is required/m);
+  assert.match(stderr, /^quorate: QUORATE_PEER_LISTEN \(--peer-listen\) is required/m);
 });
 
 test('warnings about settings are lines of the JSON log, at every level', async (t) => {
@@ -96,10 +109,10 @@ test('warnings about settings are lines of the JSON log, at every level', async 
   const [client, peer] = (await freePorts(2)).map((port) => `http://127.0.0.1:${port}`);
   const urls = `--listen-client-urls ${client} --advertise-client-urls ${client} --listen-peer-urls ${peer}`;
   const etcd = start(`${urls} --enable-pprof`, path.join(PROGRAMS, 'quorate-etcd.js'));
-  const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, { QUORATE_QUOTA: '1' });
+  const own = start('serve --name a --data-dir a --listen 127.0.0.1:0 --log-level error', BIN, { QUORATE_QUOTE: '1' });
   for (const [member, text] of [
     [etcd, '--enable-pprof'],
-    [own, 'QUORATE_QUOTA is not a setting'],
+    [own, 'QUORATE_QUOTE is not a setting'],
   ] as const) {
     await member.logged(text);
     await member.stop();

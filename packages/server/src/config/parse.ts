@@ -108,11 +108,11 @@ const LIKELY_QUOTA_BYTES_MIN = 16_384;
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
-export function parseConfig(given: ConfigSources): ConfigResult {
+export function parseConfig(sources: ConfigSources): ConfigResult {
   const errors: string[] = [];
   const warnings: string[] = [];
-  const file = readFiles(given, { errors, warnings });
-  const sources = withoutUnusedPeerDefault(given, file);
+  const file = readFiles(sources, { errors, warnings });
+  const applied = withoutUnusedPeerDefault(sources, file);
   const isFileWhole = errors.length === 0;
   reportUnknown(namesIn(sources.env, /^(?:QUORATE|SERVICE_RAFT)_/).filter(isTyped), { errors, warnings });
   reportLost(sources, file, { errors, warnings });
@@ -121,7 +121,7 @@ export function parseConfig(given: ConfigSources): ConfigResult {
   const unexpanded: string[] = [];
   for (const key of settingKeys) {
     const setting = settings[key] as Setting<unknown>;
-    const found = findValue(key, setting, sources, file, { errors, warnings }, values);
+    const found = findValue(key, setting, applied, file, { errors, warnings }, values);
     if (setting.secret && found && isUnexpanded(setting.name, found, { errors, warnings }))
       unexpanded.push(setting.name);
     const used = found && usedReading(key, found, values, sources);
@@ -431,7 +431,8 @@ function findValue(
   if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
     // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The member of its env file must not start empty.
     const isOnDisk = (found: Found): boolean => usedReading(key, found, earlier, sources) !== undefined;
-    const keepsOlder = !isOnDisk(given) && (isOnDisk(older) || readValue(setting, given).problem === 'invalid');
+    const isMeant = given.readings[0] === IMAGE_DEFAULTS[setting.variable] || isOnDisk(given);
+    const keepsOlder = !isMeant && (isOnDisk(older) || readValue(setting, given).problem === 'invalid');
     const [used, unused] = keepsOlder ? [older, given] : [given, older];
     problems.warnings.push(`${used.variable} (${placeOf(used)}) overrides ${unused.variable} (${placeOf(unused)})`);
     return used;

@@ -230,9 +230,9 @@ test('missing settings are named with their flags, all at once', () => {
   const errors = refused({ file: '' });
   assert.deepEqual(
     errors.map((error) => error.split(' ')[0]),
-    ['SERVER_ADDRESS', 'SERVICE_RAFT_STORE_DIR', 'SERVICE_RAFT_NODE_ID'],
+    ['QUORATE_LISTEN', 'QUORATE_DATA_DIR', 'QUORATE_NAME'],
   );
-  assert.match(errors[0] ?? '', /^SERVER_ADDRESS is required: set it, or give --listen; allowed: host:port/);
+  assert.match(errors[0] ?? '', /^QUORATE_LISTEN is required: set it, or give --listen; allowed: host:port/);
 });
 
 test('SERVICE_DEBUG needs none of the settings of Raft', () => {
@@ -299,20 +299,20 @@ test('relations between settings are checked', () => {
   );
   assert.match(
     refused({ flags: { raftAddress: 'localhost:8889' } }).join(),
-    /SERVICE_RAFT_ADDR and SERVER_ADDRESS are both localhost:8889/,
+    /QUORATE_PEER_LISTEN and QUORATE_LISTEN are both localhost:8889/,
   );
   assert.match(refused({ flags: { raftTimeoutMs: '50ms' } }).join(), /SERVICE_RAFT_TIMEOUT 50ms is too short/);
 });
 
 test('an address for every interface cannot be announced to others', () => {
   const errors = refused({ flags: { raftAddress: '0.0.0.0:21002' } });
-  assert.match(errors.join(), /set QUORATE_RAFT_ADVERTISE_ADDRESS/);
+  assert.match(errors.join(), /set QUORATE_PEER_ADVERTISE/);
   const given = { raftAddress: ':21002', raftAdvertiseAddress: '10.0.0.2:21002' };
   assert.equal(accepted({ flags: given }).raftAddress, ':21002');
   const result = parse({ flags: { serverAddress: ':8889' } });
   assert.ok(result.ok);
   assert.equal(result.config.advertiseAddress, 'localhost:8889');
-  assert.match(result.warnings.join(), /set QUORATE_ADVERTISE_ADDRESS/);
+  assert.match(result.warnings.join(), /set QUORATE_ADVERTISE/);
 });
 
 test('unknown variables in an env file are warned of, with a suggestion', () => {
@@ -439,10 +439,13 @@ test("members that bootstrap a cluster together need no designated bootstrap mem
   assert.deepEqual([config.expect, config.raftLeader], [3, undefined]);
   assert.equal(accepted({ flags: { expect: '1' } }).expect, 1);
   const [missing] = refused({ file, flags: { expect: '3' } });
-  assert.match(missing ?? '', /^QUORATE_EXPECT 3 needs the client addresses of all 3 members .* 1 are there$/);
+  assert.match(
+    missing ?? '',
+    /^QUORATE_BOOTSTRAP_EXPECT 3 needs the client addresses of all 3 members .* 1 are there$/,
+  );
   const [contradiction] = refused({ flags: { expect: '3', raftJoinAddresses, raftLeader: 'true' } });
   assert.match(contradiction ?? '', /set only one of the two$/);
-  assert.match(refused({ flags: { expect: '10' } }).join(), /QUORATE_EXPECT .* from 1 to 9/);
+  assert.match(refused({ flags: { expect: '10' } }).join(), /QUORATE_BOOTSTRAP_EXPECT .* from 1 to 9/);
 });
 
 test('join addresses may be a list', () => {
@@ -634,11 +637,11 @@ test('a member runs alone only if no setting speaks of a cluster', () => {
   assert.equal(accepted({ file: '', flags }).raftAddress, undefined);
   const hints = [{ raftLeader: 'true' }, { raftLeader: 'false' }, { expect: '1' }, { raftJoinAddresses: 'b:1' }];
   for (const hint of hints)
-    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^SERVICE_RAFT_ADDR is required: /);
+    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_PEER_LISTEN is required: /);
   for (const hint of [{ raftAddress: 'a:1' }, { raftAdvertiseAddress: 'a:1' }])
-    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^SERVICE_RAFT_LEADER is required /);
+    assert.match(refused({ file: '', flags: { ...flags, ...hint } }).join(), /^QUORATE_BOOTSTRAP is required /);
   const [wrong, ...others] = refused({ file: '', flags: { ...flags, raftAddress: 'a:1', raftJoinAddresses: 'b' } });
-  assert.deepEqual([wrong?.startsWith('SERVICE_RAFT_JOIN_ADDR (flag --join): '), others], [true, []]);
+  assert.deepEqual([wrong?.startsWith('QUORATE_JOIN (flag --join): '), others], [true, []]);
 });
 
 test('a size is a number of bytes, or has a unit', () => {

@@ -61,5 +61,5 @@ test('an alarm is a problem with the remedy of `quorate status`', async (t) => {
   await store.kv.execute({ operation, limits: undefined });
   const { health, problems, members } = (await firstWithWatchers(page)).overview;
   assert.deepEqual([health.level, health.state, members[0]?.figures?.release], ['bad', 'refusing', QUORATE_VERSION]);
-  assert.match(`${problems[0]?.title}: ${problems[0]?.remedy}`, /^alarm NOSPACE at \w+: .* raise QUORATE_QUOTA_BYTES/);
+  assert.match(`${problems[0]?.title}: ${problems[0]?.remedy}`, /^alarm NOSPACE at \w+: .* raise QUORATE_QUOTA/);
 });

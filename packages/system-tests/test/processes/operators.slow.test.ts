@@ -179,7 +179,7 @@ describe("an operator's cluster", () => {
 
   it('changes quota, limits and audit log without a restart, and a wrong value changes nothing', async () => {
     const large = 'x'.repeat(95_000);
-    await change('QUORATE_QUOTA_BYTES=50000');
+    await change('QUORATE_QUOTA=50000');
     await assert.rejects(put('large', large), /database space exceeded/);
     await change(
       `QUORATE_QUOTA_BYTES=9000000\nQUORATE_AUDIT_LOG=${inFolder('missing/audit')}`,

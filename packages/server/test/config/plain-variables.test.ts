@@ -1,0 +1,111 @@
+/** The variables that are named after the flags: alone, beside their older names, and as the defaults of the image. */
+import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
+import { test } from 'node:test';
+import { type ConfigSources, parseConfig, parseSettings, withSettingsFile } from '../../src/config/parse.js';
+import { configJson } from '../../src/config/print.js';
+
+const DOCKERFILE = readFileSync(new URL('../../../../../deploy/Dockerfile', import.meta.url), 'utf8');
+const IMAGE = Object.fromEntries(
+  [...DOCKERFILE.matchAll(/^(?:ENV)? +(QUORATE_\w+)=(\S+)/gm)].map(([, name = '', text]) => [name, text]),
+);
+const ALONE = { raftNodeId: 'a', raftStoreDir: 'dir', serverAddress: 'a:1' };
+const NAMES = [
+  ['QUORATE_NAME', 'SERVICE_RAFT_NODE_ID', 'a'],
+  ['QUORATE_DATA_DIR', 'SERVICE_RAFT_STORE_DIR', 'dir'],
+  ['QUORATE_LISTEN', 'SERVER_ADDRESS', ':1'],
+  ['QUORATE_PEER_LISTEN', 'SERVICE_RAFT_ADDR', ':2'],
+  ['QUORATE_ADVERTISE', 'QUORATE_ADVERTISE_ADDRESS', 'outside:1'],
+  ['QUORATE_PEER_ADVERTISE', 'QUORATE_RAFT_ADVERTISE_ADDRESS', 'a:2'],
+  ['QUORATE_JOIN', 'SERVICE_RAFT_JOIN_ADDR', 'b:1,c:1'],
+  ['QUORATE_BOOTSTRAP', 'SERVICE_RAFT_LEADER', 'false'],
+  ['QUORATE_BOOTSTRAP_EXPECT', 'QUORATE_EXPECT', '3'],
+  ['QUORATE_QUOTA', 'QUORATE_QUOTA_BYTES', '5MB'],
+] as const;
+const PLAIN = Object.fromEntries(NAMES.map(([plain, , text]) => [plain, text]));
+const OLDER = Object.fromEntries(NAMES.map(([, older, text]) => [older, text]));
+
+type Given = Partial<ConfigSources> & { readonly file?: ConfigSources['env']; readonly live?: string };
+
+function sourcesOf({ file = {}, live, ...rest }: Given): ConfigSources {
+  const lines = Object.entries(file).map((pair) => pair.join('='));
+  return { flags: {}, env: {}, readFile: (path) => (path === 'live' ? live : lines.join('\n')), ...rest };
+}
+
+function accepted(given: Given) {
+  const result = parseConfig(sourcesOf(given));
+  assert.ok(result.ok, JSON.stringify(result));
+  return result;
+}
+
+test('both names give the same settings and the same JSON, without a warning', () => {
+  for (const source of ['env', 'file']) {
+    const older = accepted({ [source]: OLDER });
+    for (const variables of [PLAIN, { ...PLAIN, ...OLDER }]) {
+      const { config, entries, warnings } = accepted({ [source]: variables });
+      assert.deepEqual([config, configJson(entries), warnings], [older.config, configJson(older.entries), []]);
+    }
+    assert.equal(parseSettings(sourcesOf({ [source]: PLAIN }), ['raftStoreDir']).config.raftStoreDir, 'dir');
+  }
+});
+
+test('the older name wins within one source, with a warning', () => {
+  for (const source of ['env', 'file']) {
+    const { config, warnings } = accepted({ [source]: { ...OLDER, QUORATE_NAME: 'production' } });
+    assert.equal(config.raftNodeId, 'a');
+    assert.match(warnings.join(), /SERVICE_RAFT_NODE_ID overrides QUORATE_NAME/);
+  }
+});
+
+test('the priority of sources comes before the name', () => {
+  const { config, warnings } = accepted({ file: OLDER, env: { QUORATE_QUOTA: '6MB' } });
+  assert.equal(config.quotaBytes, 6e6);
+  assert.deepEqual(warnings, ['QUORATE_QUOTA (environment) overrides QUORATE_QUOTA_BYTES (.env line 10)']);
+  const env = { ...OLDER, QUORATE_SETTINGS_FILE: 'live' };
+  assert.equal(accepted({ env, live: 'QUORATE_QUOTA=7MB' }).config.quotaBytes, 7e6);
+  assert.equal(accepted({ env, live: 'QUORATE_QUOTA=' }).config.quotaBytes, undefined);
+  const forEtcd = withSettingsFile({ ...config, settingsFile: 'live' }, () => 'QUORATE_QUOTA=8MB');
+  assert.equal(forEtcd.ok && forEtcd.config.quotaBytes, 8e6);
+});
+
+test("a script's own variables do not move or rename the existing member of an env file", () => {
+  const env = { QUORATE_NAME: 'production', QUORATE_DATA_DIR: '/srv', QUORATE_JOIN: 'yes' };
+  const { config, warnings } = accepted({ env, file: OLDER, memberIn: (dir) => (dir === 'dir' ? 'a' : undefined) });
+  assert.deepEqual([config, warnings.length], [accepted({ file: OLDER }).config, 3]);
+});
+
+test("older variables override or take back the image's defaults without a warning, but an env file does not", () => {
+  const { config, warnings } = accepted({ env: { ...IMAGE, ...OLDER } });
+  assert.deepEqual([config, warnings], [accepted({ env: OLDER }).config, []]);
+  const inFile = { file: OLDER, memberIn: (dir: string) => (dir === 'dir' ? 'a' : undefined) };
+  assert.equal(accepted({ ...inFile, env: IMAGE }).config.raftStoreDir, '/data/member');
+  assert.equal(accepted({ ...inFile, env: { ...IMAGE, SERVICE_RAFT_STORE_DIR: '' } }).config.raftStoreDir, 'dir');
+});
+
+test('a member runs alone in the image, unless its user has given a setting for a cluster', () => {
+  assert.deepEqual(accepted({ env: IMAGE, flags: ALONE }).config, accepted({ flags: ALONE }).config);
+  const first = { ...ALONE, expect: '1', raftAdvertiseAddress: 'a:12380' };
+  assert.equal(accepted({ env: IMAGE, flags: first }).config.raftAddress, ':2380');
+  for (const given of [
+    { flags: { ...ALONE, raftAddress: ':2380' } },
+    { flags: { ...ALONE, raftAdvertiseAddress: 'a:2380' } },
+    { flags: { ...ALONE, raftJoinAddresses: 'b:1' } },
+    { env: { ...IMAGE, QUORATE_PEER_LISTEN: '0.0.0.0:2380' } },
+    { env: { ...IMAGE, SERVICE_RAFT_ADDR: ':2380' } },
+    { file: { QUORATE_PEER_LISTEN: ':2380' } },
+  ])
+    assert.equal(parseConfig(sourcesOf({ env: IMAGE, flags: ALONE, ...given })).ok, false, JSON.stringify(given));
+});
+
+test('a member that listens on every interface advertises the host of its peer address', () => {
+  for (const [flags, advertised] of [
+    [{ serverAddress: '0.0.0.0:1', raftAddress: '10.0.0.1:2' }, '10.0.0.1:1'],
+    [{ serverAddress: ':1', raftAddress: ':2', raftAdvertiseAddress: 'a:2' }, 'a:1'],
+    [{ serverAddress: ':1', raftAddress: '[fd00::1]:2' }, '[fd00::1]:1'],
+    [{ serverAddress: '0.0.0.0:1', raftAddress: '[fd00::1]:2' }, 'localhost:1'],
+    [{ serverAddress: ':1', raftAddress: '127.0.0.1:2' }, 'localhost:1'],
+  ] as const) {
+    const { config, warnings } = accepted({ flags: { ...ALONE, expect: '1', ...flags } });
+    assert.deepEqual([config.advertiseAddress, warnings.length], [advertised, advertised === 'localhost:1' ? 1 : 0]);
+  }
+});
