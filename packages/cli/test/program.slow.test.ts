@@ -232,7 +232,7 @@ test('there is help everywhere, with examples; wrong usage says what is right', 
   }
   assert.match((await quorate(['--help'])).out, /Exit codes: 0 done; 1 /);
   const help = (await quorate(['serve', '--help'])).out;
-  for (const key of settingKeys) assert.ok(help.includes(`[${settings[key].name}]`.slice(0, 12)), settings[key].name);
+  for (const key of settingKeys) assert.ok(help.includes(`[${settings[key].variable}]`), settings[key].variable);
   for (const argv of [
     ['put', 'a'],
     ['nothing'],
