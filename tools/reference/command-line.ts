@@ -70,13 +70,14 @@ function termOf(argument: Argument): string {
 
 function sectionOf({ path, command, epilogue, ownHelp }: CommandHelp, common: readonly string[]): string {
   if (ownHelp !== '') return paragraphs(`## ${path}`, codeBlock('text', ownHelp));
-  const hasSettings = command.options.some(({ long }) => SETTING_FLAGS.has(long));
+  // Other commands have flags of their own that are spelled like a setting's, such as --tls-dir.
+  const hasSettings = path === 'quorate serve';
   const described = command.registeredArguments.map((one) => [
     code(termOf(one)),
     prose(command.createHelp().argumentDescription(one)),
   ]);
   const options = command.options
-    .filter(({ long }) => !SETTING_FLAGS.has(long))
+    .filter(({ long }) => !hasSettings || !SETTING_FLAGS.has(long))
     .map((option) => rowOf(command, option));
   return paragraphs(
     `## ${path}`,
