@@ -228,6 +228,10 @@ export class ReplicaDoor implements ServedDoor {
     return !isVoter(this.#replica.state.config, this.header.memberId);
   }
 
+  isRemoved(): boolean {
+    return this.#replica.state.directory.isRemoved(this.header.memberId);
+  }
+
   awaitsPromotion(): boolean {
     const { directory } = this.#replica.state;
     const { memberId } = this.header;

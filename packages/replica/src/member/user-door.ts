@@ -74,6 +74,8 @@ export interface ServedDoor extends MemberDoor {
   instances?(): string[] | undefined;
   /** Whether the member was added as a voter, and is a learner only until it has caught up. @internal */
   awaitsPromotion?(): boolean | undefined;
+  /** Whether the member has applied its own removal, and is about to stop. @internal */
+  isRemoved?(): boolean | undefined;
   /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
   configure?(changes: LiveOptions): void;
   /** Like onStop(), for the moment at which a check finds the member to differ. The member's watchers get no events from then on. @internal */

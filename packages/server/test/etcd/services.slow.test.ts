@@ -476,6 +476,12 @@ test('a learner serves stale reads, its status and snapshots, and nothing else',
   await refuses(call(server, CLUSTER.MemberList, {}), 'NotSupportedForLearner');
 });
 
+test('a removed member says so, with a status that sends clients to another member', async (t) => {
+  const removed = { isLearner: () => true, isRemoved: () => true };
+  const server = await runEtcd(t, { door: (door) => doorWith(door, removed) });
+  await assert.rejects(call(server, KV.Put, { key: A }), /UNAVAILABLE: this member was removed from the cluster/);
+});
+
 test('a call that insists on a leader is refused without one', async (t) => {
   const server = await runEtcd(t, { door: (door) => doorWith(door, { hasLeader: () => false }) });
   await refuses(call(server, KV.Range, { key: A }, { hasleader: 'true' }), 'NoLeader');

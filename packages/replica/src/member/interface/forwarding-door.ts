@@ -26,6 +26,11 @@ export abstract class ForwardingDoor {
     return (this.#inner() as Partial<ForwardingDoor>).awaitsPromotion?.();
   }
 
+  /** @internal */
+  isRemoved(): boolean | undefined {
+    return (this.#inner() as Partial<ForwardingDoor>).isRemoved?.();
+  }
+
   timeMs(): number {
     return this.#inner().timeMs();
   }

@@ -169,6 +169,13 @@ export function messageTooLarge(bytes: number, bytesMax: number): RpcFailure {
   return { code: GRPC_CODES.RESOURCE_EXHAUSTED, refusal: 'Failed', message };
 }
 
+/** The code `NoLeader` tells clients of every release that nothing was executed, and that another member may help. */
+export const REMOVED: RpcFailure = {
+  code: GRPC_CODES.UNAVAILABLE,
+  refusal: 'NoLeader',
+  message: 'this member was removed from the cluster',
+};
+
 export const STARTING: RpcFailure = {
   code: GRPC_CODES.UNAVAILABLE,
   refusal: 'Starting',

@@ -20,7 +20,7 @@ import {
 import { ByCaller } from '../../auth/by-caller.js';
 import type { Callers, PresentedCredentials } from '../../auth/callers.js';
 import { isLocalCaller } from '../../auth/local-caller.js';
-import { etcdFailure, INTERNAL, memberFailure, STARTING, storeFailure } from '../common/errors.js';
+import { etcdFailure, INTERNAL, memberFailure, REMOVED, STARTING, storeFailure } from '../common/errors.js';
 import { LoggedRenewals } from '../common/logged-renewals.js';
 import { loginFailure, passwordFailure, TOO_MANY } from '../common/login-failures.js';
 import type { EtcdOwner } from '../common/owner.js';
@@ -194,8 +194,10 @@ export class ServicesByCaller {
   /** Returns the error for a call that only voters serve [E34], or that needs a leader while the member has none [E24]. */
   #misdirection(call: Pick<CallContext, 'metadata'>, isForLearners = false): RpcFailure | undefined {
     const { door } = this.#way;
-    if (!isForLearners && door.isLearner())
+    if (!isForLearners && door.isLearner()) {
+      if (door.isRemoved?.()) return REMOVED;
       return door.awaitsPromotion?.() ? STARTING : etcdFailure('NotSupportedForLearner');
+    }
     return call.metadata('hasleader') === 'true' && !door.hasLeader() ? etcdFailure('NoLeader') : undefined;
   }
 
