@@ -29,6 +29,7 @@ import {
   type Network,
   type NetworkInput,
   type PeerAddress,
+  type PeerHandshake,
   type PeerRefusal,
   type Timer,
 } from '../seams/index.js';
@@ -160,8 +161,8 @@ export class Driver implements NetworkInput {
     this.#wake();
   }
 
-  introduced(peer: PeerAddress, version: number, mark?: number): void {
-    this.#run(() => this.replica.introduced(peer, version, mark));
+  introduced(handshake: PeerHandshake): void {
+    this.#run(() => this.replica.introduced(handshake));
   }
 
   /** Updates peer addresses with those learned from other members. */

@@ -19,7 +19,7 @@ import { type Entry, type MemberId, NO_MEMBER, type Ready } from '@quorate/raft'
 import { configMembers, type Raft } from '@quorate/raft/internal';
 import type { Response } from '@quorate/store';
 import { WatchHub } from '@quorate/store';
-import type { Channel, DiskError, NetworkInput, PeerAddress, PeerRefusal } from '../seams/index.js';
+import type { Channel, DiskError, NetworkInput, PeerAddress, PeerHandshake, PeerRefusal } from '../seams/index.js';
 import type { Wal } from '../wal/wal.js';
 import { decodePeerMessage } from '../wire/index.js';
 import { Applier } from './applier.js';
@@ -144,7 +144,7 @@ export class Replica implements NetworkInput {
       sendSnapshot: (message) => this.#snapshots.send(message),
       requestPostponed: () => owner.requestPostponed(),
     });
-    this.#peers = new Peers(options.memberId, seams.network, options.initialPeers, options.electionTicks);
+    this.#peers = new Peers(options.memberId, seams, options.initialPeers, options.electionTicks);
     this.#leaderless = new Leaderless(options);
     this.#idle = new IdleDetector(options);
     this.#early = new EarlyCommands(options.requestTimeoutTicks, {
@@ -353,10 +353,10 @@ export class Replica implements NetworkInput {
     if (!this.#halted) heedSign(this.#parts(), peer, this.#leaderless, this.#departure.hasBegun);
   }
 
-  introduced(peer: PeerAddress, version: number, mark?: number): void {
+  introduced(handshake: PeerHandshake): void {
     if (this.#halted) return;
-    const isNew = this.#peers.introduced(peer, version, mark);
-    this.#requests.reconnected(peer.id);
+    const isNew = this.#peers.introduced(handshake);
+    this.#requests.reconnected(handshake.peer.id);
     if (!this.#hasToStop() && isNew) this.#updatePeers();
   }
 

@@ -8,10 +8,10 @@ import { sleep, within } from '../adapters/system/timeouts.js';
 import { TcpNetwork } from '../adapters/tcp/network.js';
 import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
 import type { RecoveredState } from '../core/boot/recovery.js';
-import { Driver, type HaltReason } from '../core/driver.js';
+import type { Driver, HaltReason } from '../core/driver.js';
 import { encodePeerView } from '../core/members/peer-view.js';
+import { peerChecks, wireDriver } from '../core/wire-driver.js';
 import { DiskError, type Network, type NetworkInput, type PeerAddress } from '../seams/index.js';
-import { reportFrameKind } from '../wire/reports.js';
 import { VERSIONS } from '../wire/versions.js';
 import type { MemberSettings } from './arguments/options.js';
 import { ReplicaDoor } from './door.js';
@@ -87,6 +87,7 @@ export class RunningMember implements BareMember {
   readonly #folder: OpenDirectory;
   readonly #network: TcpNetwork | undefined;
   readonly #driver: Driver;
+  readonly #input: NetworkInput;
   readonly #times: MemberTimes;
   readonly #roundTrips: RoundTrips;
   readonly #reports: Reports;
@@ -120,7 +121,7 @@ export class RunningMember implements BareMember {
       trace: options.trace,
       platform: nodePlatform,
     };
-    this.#driver = new Driver({ ...options, initialPeers: options.peers }, seams, recovered, {
+    const { driver, input } = wireDriver({ ...options, initialPeers: options.peers }, seams, recovered, {
       halted: (reason) => this.#halted(reason),
       faulted: options.faulted,
       turnEnded: (milliseconds) => {
@@ -128,11 +129,12 @@ export class RunningMember implements BareMember {
         progress.turnEnded();
       },
       work: times,
-      leaderChanged: (leader) => {
-        this.#backup?.leaderChanged(leader);
-        this.door.leaderChanged(leader);
-      },
+      leaderChanged: (leader) => this.door.leaderChanged(leader),
+      backup: () => this.#backup,
+      receiveReport: (...report) => this.#reports.receive(...report),
     });
+    this.#driver = driver;
+    this.#input = input;
     this.#backup = options.startBackup?.(options, seams, this.#driver);
     folder.escaped = (error) => this.#driver.escaped(error);
     const { replica } = this.#driver;
@@ -170,7 +172,7 @@ export class RunningMember implements BareMember {
   ): Promise<RunningMember> {
     const member = new RunningMember(options, folder, recovered, times);
     try {
-      await member.#network?.start(networkInput(member.#driver, member.#reports, member.#backup));
+      await member.#network?.start(member.#input);
     } catch (error) {
       member.#backup?.stop();
       await within(DISK_GRACE_MS, member.#stopDriver());
@@ -353,29 +355,12 @@ function makeNetwork(options: RunningOptions, listen: string, driver: () => Driv
     alsoListen: options.alsoListen.map(parseAddress),
     view: (about) => encodePeerView(driver().replica.peerView(about)),
     replace: (request, respond) => answerReplacement(driver().replica, clusterId, request, respond),
-    isRemoved: (id) => directory().isRemoved(id),
     clusterVersion: () => driver().replica.state.store.clusterVersion,
-    history: () => driver().replica.directories,
+    ...peerChecks(driver),
     random: systemRandom,
     trace,
     versions: { ...VERSIONS, highest },
   });
-}
-
-/** Passes the frames of reports to `reports` or `backup`, and all other input to the driver. */
-function networkInput(driver: Driver, reports: Reports, backup: ContinuousBackup | undefined): NetworkInput {
-  return {
-    frame: (from, channel, frame) => {
-      const kind = reportFrameKind(frame);
-      if (kind === undefined) driver.frame(from, channel, frame);
-      else if (kind === 'backup-progress') backup?.receive(from, frame);
-      else reports.receive(from, kind, frame);
-    },
-    unreachable: (peer) => driver.unreachable(peer),
-    gone: (peer) => driver.gone(peer),
-    introduced: (peer, version) => driver.introduced(peer, version),
-    refused: (peer, reason, why) => driver.refused(peer, reason, why),
-  };
 }
 
 /** Returns 'again' for errors that ready() should retry: no leader, or a timeout. */

@@ -19,6 +19,15 @@ export interface PeerAddress {
   readonly address: string;
 }
 
+/** A peer's description of itself at the start of a connection. */
+export interface PeerHandshake {
+  readonly peer: PeerAddress;
+  /** The peer's highest protocol version (wire/versions.ts). */
+  readonly version: number;
+  /** The short id of the peer's data directory, if it has sent one (core/members/directory-marks.ts). */
+  readonly mark: number | undefined;
+}
+
 export interface Network {
   /** Replaces the set of members to keep connections to. Frames queued for a member that is no longer in the set are dropped. */
   setPeers(peers: readonly PeerAddress[]): void;
@@ -42,11 +51,8 @@ export interface NetworkInput {
    * repeated, and a firewall can give a false one.
    */
   gone?(peer: number): void;
-  /**
-   * Called after a peer's handshake, with the peer's listen address and highest supported protocol version (wire/versions.ts). The peer
-   * may not be a known member yet. `mark` stands for the peer's data directory (core/members/directory-marks.ts).
-   */
-  introduced(peer: PeerAddress, version: number, mark?: number): void;
+  /** Called after a peer's handshake. The peer may not be a known member yet. */
+  introduced(handshake: PeerHandshake): void;
   /**
    * Called when a peer has permanently rejected this member. The last argument is a human-readable explanation.
    */

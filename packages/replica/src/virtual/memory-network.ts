@@ -12,7 +12,7 @@
  * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/tcp/frame-queue.js';
-import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '../core/members/directory-marks.js';
+import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../core/members/directory-marks.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type VersionRange } from '../wire/versions.js';
@@ -164,11 +164,13 @@ export class MemoryNetwork {
     }
     const refusal = target.refuses(from);
     if (refusal !== undefined) {
+      if (refusal === 'other-cluster' && target.isDisputedBy(from)) target.input.refused(from.id, 'other-directory');
       from.input?.refused(to, refusal);
       return undefined;
     }
     if (from.introduceTo(target)) {
-      target.input.introduced(from.self, from.versions.highest, from.marks.find(({ id }) => id === from.id)?.mark);
+      const mark = from.marks.find(({ id }) => id === from.id)?.mark;
+      target.input.introduced({ peer: from.self, version: from.versions.highest, mark });
     }
     return target.input;
   }
@@ -354,6 +356,11 @@ export class MemoryEndpoint implements Network {
     if (isOtherHistory(this.marks, other.marks)) return 'other-cluster';
     if (this.#options.isRemoved?.(other.id) === true) return 'removed';
     return this.#options.history?.().isForked(other.marks) === true ? 'other-cluster' : undefined;
+  }
+
+  /** Whether `other` knows this member's id with another data directory. */
+  isDisputedBy(other: MemoryEndpoint): boolean {
+    return this.#options.clusterId === other.#options.clusterId && isDisputed(this.id, this.marks, other.marks);
   }
 
   /** Records that this member has sent its handshake to `other`. Returns true only the first time. */

@@ -150,7 +150,7 @@ describe('an error that escapes', () => {
     it(`from a ${name} halts the member`, () => {
       const reason = reasonAfter(({ replica, driver }) => {
         Object.assign(replica as object, { [name]: fail });
-        if (name === 'introduced') driver?.introduced({ id: 2, address: 'a:1' }, 1);
+        if (name === 'introduced') driver?.introduced({ peer: { id: 2, address: 'a:1' }, version: 1, mark: undefined });
         if (name === 'turn') driver?.requestTurn();
       });
       assert.ok(reason instanceof EscapedError);

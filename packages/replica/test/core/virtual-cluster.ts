@@ -14,12 +14,13 @@ import { Driver, type DriverSeams, type HaltReason } from '../../src/core/driver
 import type { Replica } from '../../src/core/replica.js';
 import { restoredBatch, restoredState } from '../../src/core/state/restore.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';
+import { wireDriver } from '../../src/core/wire-driver.js';
 import { type Clock, type EventLoop, noTrace, type Random, type Timer } from '../../src/seams/index.js';
+import { gatedInput } from '../../src/virtual/gated-input.js';
 import { MemoryDisk } from '../../src/virtual/memory-disk.js';
 import { type MemoryEndpoint, MemoryNetwork } from '../../src/virtual/memory-network.js';
 import { walkBoot } from '../../src/virtual/walk-boot.js';
 import { SnapshotWriter } from '../../src/wal/snapshot-file.js';
-import { reportFrameKind } from '../../src/wire/reports.js';
 import { VERSIONS } from '../../src/wire/versions.js';
 
 export const TICK_MS = 20;
@@ -323,24 +324,15 @@ export class VirtualMember {
       trace: noTrace,
       platform: nodePlatform,
     };
-    const driver = new Driver(this.#options(address), seams, recovered, {
+    const { driver, input } = wireDriver(this.#options(address), seams, recovered, {
       halted: (reason) => this.halted(reason),
       faulted: (error) => cluster.faulted(error),
-      leaderChanged: (leader) => this.companion?.leaderChanged(leader),
+      backup: () => this.companion,
     });
     this.driver = driver;
     this.seams = seams;
     this.onStart();
-    endpoint.start({
-      frame: (from, channel, frame) => {
-        const kept = frame.slice();
-        if (reportFrameKind(kept) === undefined) this.#enterIn(life, () => driver.frame(from, channel, kept));
-        else this.#enterIn(life, () => this.companion?.receive(from, kept));
-      },
-      unreachable: (peer) => this.#enterIn(life, () => driver.unreachable(peer)),
-      introduced: (peer, version) => this.#enterIn(life, () => driver.introduced(peer, version)),
-      refused: (peer, reason) => this.#enterIn(life, () => driver.refused(peer, reason)),
-    });
+    endpoint.start(gatedInput(input, (run) => this.#enterIn(life, run)));
   }
 
   #loop(life: number): EventLoop {

@@ -3,7 +3,7 @@
  * cluster from its last remaining member.
  */
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
@@ -12,8 +12,18 @@ import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { QueryListener } from '../../src/adapters/tcp/query.js';
+import type { FirstVoter } from '../../src/core/members/directory.js';
 import { encodePeerView } from '../../src/core/members/peer-view.js';
-import { type Member, type MemberStore, open, QuorateError, type StaticMember, staticIds } from '../../src/index.js';
+import {
+  type Member,
+  type MemberStore,
+  open,
+  QuorateError,
+  type ServedDoor,
+  type StaticMember,
+  staticIds,
+} from '../../src/index.js';
+import { SECTOR_MARKER } from '../../src/wal/format/sectors.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
 after(() => rmSync(root, { recursive: true, force: true }));
@@ -91,6 +101,14 @@ class StaticMembers {
   async stop(name: string): Promise<void> {
     await this.#open.get(name)?.close({ timeoutMs: 500 });
     this.#open.delete(name);
+  }
+
+  /** Reads the first leader's record of the voters from a member's log. */
+  firstVoters(name: string): FirstVoter[] {
+    const wal = path.join(this.#folder, name, 'wal');
+    const log = readdirSync(wal).map((file) => readFileSync(path.join(wal, file), 'latin1'));
+    const text = log.join('').replaceAll(String.fromCharCode(SECTOR_MARKER), '');
+    return JSON.parse(/"firstVoters":(\[.*?\])/.exec(text)?.[1] ?? '[]');
   }
 
   wipe(name: string): void {
@@ -221,6 +239,18 @@ describe('a static cluster', () => {
       await published(third, 3);
     }));
 
+  it('lets the server distinguish a removed member from a learner', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const members = await cluster.startAll();
+      const follower = members.find((member) => member.cluster.status().role === 'follower') as Member;
+      const door = follower.door as ServedDoor;
+      assert.equal(door.isRemoved?.(), false);
+      await follower.cluster.remove(follower.cluster.status().id);
+      await follower.stopped;
+      // A member that learns of its removal only from refused connections stops as a voter.
+      assert.equal(door.isRemoved?.(), door.isLearner());
+    }));
+
   it('may have a single member', () =>
     StaticMembers.use(1, async (cluster) => {
       const [member] = await cluster.startAll();
@@ -228,6 +258,16 @@ describe('a static cluster', () => {
       await cluster.stop('node1');
       const again = await cluster.start('node1');
       assert.equal((await again.kv.get('key'))?.value.toString(), 'value');
+    }));
+
+  it('[M9] records the data directories of the electing majority in its first entry', () =>
+    StaticMembers.use(3, async (cluster) => {
+      const majority = await Promise.all([cluster.start('node1'), cluster.start('node2')]);
+      await majority[0].kv.put('key', 'value');
+      const ids = majority.map((member) => member.cluster.status().id);
+      await cluster.stop('node1');
+      const recorded = cluster.firstVoters('node1').filter(({ mark }) => mark !== undefined);
+      assert.deepEqual(new Set(recorded.map(({ id }) => id)), new Set(ids));
     }));
 
   it('[M9] keeps a member with the old log apart from a majority that has bootstrapped again', () =>

@@ -63,7 +63,7 @@ class World {
     endpoint.start({
       frame: (from, channel, frame) => events.push(`${from} ${channel} ${Buffer.from(frame).toString()}`),
       unreachable: (peer) => events.push(`unreachable ${peer}`),
-      introduced: (peer) => events.push(`introduced ${peer.id}`),
+      introduced: ({ peer }) => events.push(`introduced ${peer.id}`),
       refused: (peer, reason) => events.push(`refused by ${peer}: ${reason}`),
     });
     return { endpoint, events };
@@ -126,7 +126,7 @@ networkContract('MemoryNetwork', () => {
       endpoint.start({
         frame: (from, channel, frame) => member.received.push({ from, channel, text: Buffer.from(frame).toString() }),
         unreachable: (peer) => member.unreachable.push(peer),
-        introduced: (peer) => member.introduced.push(peer),
+        introduced: ({ peer }) => member.introduced.push(peer),
         refused: () => {},
       });
       return Promise.resolve(member);

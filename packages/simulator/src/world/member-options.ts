@@ -25,7 +25,6 @@ export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddr
 }
 
 export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
-  const { instance, ...ids } = identity;
   const { isIdGiven, ...addresses } = peering;
   // Only the scenarios of swarm/memory-run.ts have a quota.
   return {
@@ -34,8 +33,8 @@ export function replicaOptions(scenario: Scenario, identity: Identity, peering: 
     ...scenario,
     ...MEMBER_OPTIONS,
     reads: scenario.isLeaseAlone === true && identity.name === 'n1' ? 'lease' : scenario.reads,
-    ...ids,
+    ...identity,
     ...addresses,
-    directoryOfGivenId: isIdGiven ? instance : undefined,
+    directoryOfGivenId: isIdGiven ? identity.instance : undefined,
   };
 }

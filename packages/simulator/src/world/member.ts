@@ -15,15 +15,17 @@ import {
   type AdminOperation,
   type Booted,
   type Channel,
-  Driver,
+  type Driver,
   EscapedError,
+  gatedInput,
   type HaltReason,
   type MemoryDisk,
   type NetworkInput,
+  peerChecks,
   type Replica,
   type Result,
-  reportFrameKind,
   type WalError,
+  wireDriver,
 } from '@quorate/replica/internal';
 import type { Response } from '@quorate/store';
 import { require, Violation } from '../checks/violation.js';
@@ -311,15 +313,15 @@ export class SimulatedMember implements Resident {
   }
 
   /** Like enter(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
-  #enterFrame(life: Life, from: MemberId, channel: Channel, frame: Uint8Array): void {
+  #enterFrame(life: Life, input: NetworkInput, from: MemberId, channel: Channel, frame: Uint8Array): void {
     if (life.isPaused) {
       const kept = frame.slice();
-      this.enter(life, () => life.driver?.frame(from, channel, kept));
+      this.enter(life, () => input.frame(from, channel, kept));
       return;
     }
     this.#begins(life);
     try {
-      life.driver?.frame(from, channel, frame);
+      input.frame(from, channel, frame);
     } catch (error) {
       this.#failed(life, error);
     }
@@ -471,12 +473,10 @@ export class SimulatedMember implements Resident {
     life.memberId = memberId;
     this.#world.belongs(this, clusterId);
     if (!this.#isStray) rules.recovered(memberId, recovered);
-    const { directory } = recovered.state;
-    const isRemoved = (id: number): boolean => (life.replica?.state.directory ?? directory).isRemoved(id);
     const endpoint = network.endpoint(memberId, {
       address: this.address,
       clusterId,
-      isRemoved,
+      isRemoved: peerChecks((): Driver => driver).isRemoved,
       versions,
       isBesideFormer: this.#formerLives.length > 0,
     });
@@ -486,17 +486,18 @@ export class SimulatedMember implements Resident {
       ...seams,
       network: gatedNetwork(life, endpoint, () => this.#crashPoints.isReached(life, 'a send')),
     };
-    life.driver = new Driver(replicaOptions(scenario, identity, peering), allSeams, recovered, {
+    const { driver, input: direct } = wireDriver(replicaOptions(scenario, identity, peering), allSeams, recovered, {
       halted: (reason) => this.#halted(life, reason),
-      leaderChanged: (leader) => life.companion?.leaderChanged(leader),
+      backup: () => life.companion,
       faulted: (error) => {
         throw error;
       },
     });
+    life.driver = driver;
     if (life.over) return;
-    const process = { member: this, life, driver: life.driver, seams: allSeams, ids: { clusterId, memberId } };
+    const process = { member: this, life, driver, seams: allSeams, ids: { clusterId, memberId } };
     if (!this.#isStray) life.companion = this.#world.accompany?.({ ...process, clusterVersionMax: versions.highest });
-    const input = this.#input(life);
+    const input = this.#input(life, direct);
     endpoint.start(this.#world.tamper.input?.(input, memberId, this.#faults) ?? input);
     if (!this.#isStray) rules.watch(memberId, life.driver.replica);
     findMoved(this.#world, this, life);
@@ -510,23 +511,16 @@ export class SimulatedMember implements Resident {
 
   // ---- driving the replica ---------------------------------------------------------------------------------------
 
-  #input(life: Life): NetworkInput {
+  #input(life: Life, direct: Required<NetworkInput>): NetworkInput {
     const { log } = this.#world;
     const inbox = new FrameInbox((from, channel, frame) => {
       if (life.over) return;
       log.record('frame', this.name, frame.length, () => this.#world.describeFrame(from, life.memberId, frame));
-      const kept = reportFrameKind(frame) && frame.slice();
-      if (kept === undefined) this.#enterFrame(life, from, channel, frame);
-      else this.enter(life, () => life.companion?.receive(from, kept));
+      this.#enterFrame(life, direct, from, channel, frame);
     });
     life.inbox = inbox;
     if (this.delaysAppends) inbox.delay((_from, channel) => channel === 'append');
-    return {
-      frame: (from, channel, frame) => inbox.frame(from, channel, frame),
-      unreachable: (peer) => this.enter(life, () => life.driver?.unreachable(peer)),
-      introduced: (...peer) => this.enter(life, () => life.driver?.introduced(...peer)),
-      refused: (peer, reason) => this.enter(life, () => life.driver?.refused(peer, reason)),
-    };
+    return { ...gatedInput(direct, (run) => this.enter(life, run)), frame: inbox.frame.bind(inbox) };
   }
 
   #loop(life: Life, rate: number): MemberLoop {

@@ -9,7 +9,7 @@ import {
   boot,
   type ClusterReport,
   type Cofounder,
-  Driver,
+  type Driver,
   type Finding,
   FORMER_IDENTITY_FILE,
   foundersToken,
@@ -25,12 +25,14 @@ import {
   nodePlatform,
   noTrace,
   type PeerView,
+  peerChecks,
   type Replica,
   remembered,
   StartRefused,
   secondCluster,
   type WaitingStep,
   walkBoot,
+  wireDriver,
 } from '@quorate/replica/internal';
 import { BOOTSTRAP_TIMES } from './bootstrap.js';
 import type { EventLog } from './event-log.js';
@@ -248,22 +250,21 @@ export class Pod {
     const endpoint = network.endpoint(memberId, {
       address: this.address,
       clusterId,
-      isRemoved: (id) => driver.replica.state.directory.isRemoved(id),
-      history: () => driver.replica.directories,
+      ...peerChecks((): Driver => driver),
     });
     const enter = (run: () => void): void => this.#enter(process, run);
     const loop = new MemberLoop(schedule, { enter, wake: enter, drawTurnDelayMs: () => 0 }, 1);
     const peering = { peerAddress: this.address, initialPeers: peers, isIdGiven: isListed };
-    const options = { ...replicaOptions(scenario, identity, peering), instance: identity.instance };
+    const options = replicaOptions(scenario, identity, peering);
     const calendar = { dateMs: () => seams.clock.nowMs(), uptimeMs: () => 0 };
-    const driver: Driver = new Driver(options, { ...seams, calendar, loop, network: endpoint }, recovered, {
+    const { driver, input } = wireDriver(options, { ...seams, calendar, loop, network: endpoint }, recovered, {
       halted: (reason) => schedule.after(0, () => enter(() => this.#halted(reason))),
       faulted: (error) => {
         throw error;
       },
     });
     Object.assign(process, { booted, endpoint, driver });
-    endpoint.start(driver);
+    endpoint.start(input);
     this.#watch(process);
   }
 

@@ -399,7 +399,8 @@ export class TcpNetwork implements Network {
     }
     const counters = this.#countersOf(hello.from);
     const own = hello.marks?.find(({ id }) => id === hello.from);
-    this.#input?.introduced({ id: hello.from, address: hello.address }, hello.speaks.highest, own?.mark);
+    const peer = { id: hello.from, address: hello.address };
+    this.#input?.introduced({ peer, version: hello.speaks.highest, mark: own?.mark });
     for (const link of this.#peers.get(hello.from)?.links.values() ?? []) link.called();
     return counters;
   }

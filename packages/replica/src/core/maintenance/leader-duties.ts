@@ -33,7 +33,6 @@ export interface LeaderDutiesOptions {
   /** Maximum number of learners that can be added by peer URL. */
   readonly learnersMax: number;
   readonly electionTicks: number;
-  readonly tickMs: number;
 }
 
 export interface LeaderDutiesOwner {
@@ -387,7 +386,7 @@ export class LeaderDuties {
 
   #view(request: AdminRequest): ClusterView {
     const { raft, state, peers } = this.#owner;
-    const { memberId: self, tickMs, electionTicks } = this.#options;
+    const { memberId: self, electionTicks } = this.#options;
     // The followers of a new leader have had no time to acknowledge it.
     const isNew = this.#nowTick - this.#leaderSinceTick < electionTicks;
     const askedTick = this.#askedTick(request);
@@ -404,7 +403,7 @@ export class LeaderDuties {
       isActive: (id) => id === self || active.has(id),
       isUnreachable: (id) => peers.isCutOff(id),
       isUp: (id) => id === self || peers.hasAcknowledgedAfter(id, askedTick),
-      isStable: (id) => id === self || ((isNew || active.has(id)) && peers.connectedTicks(id) * tickMs >= STABLE_MS),
+      isStable: (id) => id === self || ((isNew || active.has(id)) && peers.connectedMs(id) >= STABLE_MS),
     };
   }
 

@@ -5,12 +5,13 @@
  * addresses in the join response are used.
  */
 import { type ConfigState, configMembers, type MemberId } from '@quorate/raft';
-import type { Network, PeerAddress } from '../../seams/index.js';
+import type { Clock, Network, PeerAddress, PeerHandshake } from '../../seams/index.js';
 import type { Directory } from './directory.js';
 
 export class Peers {
   readonly #self: MemberId;
   readonly #network: Network;
+  readonly #clock: Clock;
   readonly #initial: readonly PeerAddress[];
   readonly #introduced = new Map<MemberId, string>();
   readonly #met = new Set<MemberId>();
@@ -21,8 +22,8 @@ export class Peers {
   readonly #cutOff = new Set<MemberId>();
   /** For each peer, the number of its acknowledgements and the tick of the latest. */
   readonly #acknowledgements = new Map<MemberId, { count: number; tick: number }>();
-  /** For each connected peer, the ticks at which it connected and at which it last sent a message. */
-  readonly #contacts = new Map<MemberId, { readonly sinceTick: number; heardTick: number }>();
+  /** For each connected peer, the time at which it connected and the tick at which it last sent a message. */
+  readonly #contacts = new Map<MemberId, { readonly sinceMs: number; heardTick: number }>();
   #nowTick = 0;
   /** The highest protocol version that each member supports, from its latest handshake. */
   readonly #versions = new Map<MemberId, number>();
@@ -38,9 +39,15 @@ export class Peers {
   #connected: readonly PeerAddress[] = [];
 
   /** `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive outstanding replies. */
-  constructor(self: MemberId, network: Network, initial: readonly PeerAddress[], graceTicks: number) {
+  constructor(
+    self: MemberId,
+    seams: { network: Network; clock: Clock },
+    initial: readonly PeerAddress[],
+    graceTicks: number,
+  ) {
     this.#self = self;
-    this.#network = network;
+    this.#network = seams.network;
+    this.#clock = seams.clock;
     this.#initial = initial;
     this.#graceTicks = graceTicks;
   }
@@ -50,7 +57,7 @@ export class Peers {
   }
 
   /** Records a peer's handshake. Returns true if the handshake reports a new address. */
-  introduced(peer: PeerAddress, version: number, mark?: number): boolean {
+  introduced({ peer, version, mark }: PeerHandshake): boolean {
     this.marks.set(peer.id, mark);
     this.#met.add(peer.id);
     this.#versions.set(peer.id, version);
@@ -140,7 +147,7 @@ export class Peers {
 
   #contact(id: MemberId): void {
     const contact = this.#contacts.get(id);
-    if (contact === undefined) this.#contacts.set(id, { sinceTick: this.#nowTick, heardTick: this.#nowTick });
+    if (contact === undefined) this.#contacts.set(id, { sinceMs: this.#clock.nowMs(), heardTick: this.#nowTick });
     else contact.heardTick = this.#nowTick;
   }
 
@@ -149,9 +156,10 @@ export class Peers {
     return this.#contacts.has(id) ? this.#versions.get(id) : undefined;
   }
 
-  /** Ticks since the member connected. */
-  connectedTicks(id: MemberId): number {
-    return this.#nowTick - (this.#contacts.get(id)?.sinceTick ?? this.#nowTick);
+  /** Milliseconds since the member connected. The clock measures them, because a busy member skips ticks. */
+  connectedMs(id: MemberId): number {
+    const contact = this.#contacts.get(id);
+    return contact === undefined ? 0 : this.#clock.nowMs() - contact.sinceMs;
   }
 
   /** The member is connected and has sent something after `tick`. */

@@ -54,7 +54,7 @@ export class TestMember implements PeerAddress {
       },
       unreachable: (peer) => log.unreachable.push(peer),
       gone: (peer) => log.gone.push(peer),
-      introduced: (peer, version) => {
+      introduced: ({ peer, version }) => {
         log.introduced.push(peer);
         log.versions.push(version);
       },

@@ -1,8 +1,9 @@
 /** Membership requests always get a response, whatever happens to the leader. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { STABLE_MS } from '../../../src/core/members/membership.js';
 import type { AdminOperation } from '../../../src/core/requests/admin.js';
-import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { TICK_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 /** Returns a cluster whose leader has just been cut off, along with that leader and one follower. */
 function setUp(): { cluster: VirtualCluster; leader: VirtualMember; follower: VirtualMember } {
@@ -54,6 +55,25 @@ describe('a request about the membership', () => {
       'timeout/unknown',
       'configuration-refused/rejected',
     ]);
+  });
+
+  it('is accepted five seconds after the voters have connected, although a busy leader has skipped ticks', () => {
+    const cluster = new VirtualCluster(3);
+    cluster.catchUp();
+    const leader = cluster.theLeader;
+    const remove = (): string | undefined => {
+      const asked = ask(leader, { kind: 'remove', id: cluster.followers[0]?.id ?? 0, isStrict: true });
+      cluster.until(() => asked.answer !== undefined);
+      return asked.answer;
+    };
+    assert.equal(remove(), 'unhealthy/rejected');
+    for (const endMs = cluster.nowMs + STABLE_MS; cluster.nowMs < endMs; ) {
+      leader.pause();
+      cluster.run(4 * TICK_MS);
+      leader.release();
+      cluster.run(1);
+    }
+    assert.equal(remove(), 'done');
   });
 
   it('ends when its member halts', () => {

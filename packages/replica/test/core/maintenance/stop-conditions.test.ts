@@ -142,7 +142,10 @@ describe('a member that is alone in its cluster', () => {
     replica.frame(2, 'append', Buffer.concat(chunks));
     assert.notEqual(replica.raft.term, 9);
     cluster.until(() => cluster.leader === member);
-    assert.throws(() => replica.introduced({ id: 2, address: 'member-2:1' }, 1), /halts: .* unknown to member 1/);
+    assert.throws(
+      () => replica.introduced({ peer: { id: 2, address: 'member-2:1' }, version: 1, mark: undefined }),
+      /halts: .* unknown to member 1/,
+    );
   });
 
   it('decides only after it has applied all configurations in its log', () => {

@@ -15,7 +15,7 @@ function peersOf(directory: Directory): { peers: Peers; dialled: () => readonly 
     send: () => {},
     flush: () => {},
   };
-  const peers = new Peers(1, network, [], 10);
+  const peers = new Peers(1, { network, clock: { nowMs: () => 0 } }, [], 10);
   peers.update(directory, config, 0);
   return { peers, dialled: () => dialled };
 }
@@ -37,14 +37,14 @@ describe('a member that has introduced itself', () => {
 
   it('is dialled at that address, although the log still contains its earlier ones', () => {
     const { peers, dialled } = peersOf(directoryAt('first'));
-    peers.introduced(here, 1);
+    peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('second'), config, 0);
     assert.deepEqual(dialled()[0], here);
   });
 
   it('is dialled elsewhere when its address is changed', () => {
     const { peers, dialled } = peersOf(directoryAt('here'));
-    peers.introduced(here, 1);
+    peers.introduced({ peer: here, version: 1, mark: undefined });
     peers.update(directoryAt('there'), config, 0);
     assert.deepEqual(dialled()[0], { id: 2, address: 'there:2' });
   });
@@ -54,7 +54,7 @@ describe('a member whose address others have reported', () => {
   it('is dialled there if it is silent', () => {
     const directory = directoryAt('host');
     const { peers, dialled } = peersOf(directory);
-    peers.introduced({ id: 2, address: 'host:2' }, 1);
+    peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });
     const said = [2, 3, 4].map((id) => ({ id, address: `moved:${id}` }));
     assert.deepEqual(
       said.map((peer) => peers.located(peer)),

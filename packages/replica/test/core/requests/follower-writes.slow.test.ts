@@ -87,7 +87,11 @@ describe('a write through a follower', () => {
       cluster.run(at % 4);
       cluster.network.heal();
       // Simulate a new connection from the leader.
-      follower.replica?.introduced({ id: leader.id, address: `member-${leader.id}:1` }, 1);
+      follower.replica?.introduced({
+        peer: { id: leader.id, address: `member-${leader.id}:1` },
+        version: 1,
+        mark: undefined,
+      });
     }
     assertWrittenOnce(cluster, keys, answers);
   });

@@ -4,17 +4,20 @@ import { ContinuousBackup, type UploadLimits } from '@quorate/replica/backups';
 import {
   type Booted,
   boot,
-  Driver,
+  type Driver,
+  type DriverSeams,
+  gatedInput,
   MemoryDisk,
   type MemoryEndpoint,
   MemoryNetwork,
   nodePlatform,
   noTrace,
-  reportFrameKind,
+  peerChecks,
   restoredState,
   type StateMachine,
   VERSIONS,
   walkBoot,
+  wireDriver,
   writeRestoredDirectory,
 } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
@@ -185,7 +188,7 @@ export class OperatedMember {
     this.#site.isAwake = true;
   }
 
-  #seams(): Omit<ConstructorParameters<typeof Driver>[1], 'loop' | 'network'> {
+  #seams(): Omit<DriverSeams, 'loop' | 'network'> {
     const site = this.#site;
     return {
       disk: this.disk,
@@ -208,10 +211,12 @@ export class OperatedMember {
     };
     const loopOf = (way: typeof enter): MemberLoop =>
       new MemberLoop(site.schedule, { enter: way, wake: way, drawTurnDelayMs: () => 0 }, 1);
-    const endpoint = network.endpoint(this.id, { address: this.address, clusterId: ids.clusterId });
+    const checks = peerChecks((): Driver => driver);
+    const endpoint = network.endpoint(this.id, { address: this.address, clusterId: ids.clusterId, ...checks });
     const seams = { ...this.#seams(), network: endpoint, loop: loopOf(enter) };
-    const driver = new Driver({ ...OPTIONS, ...ids, name: this.name, peerAddress: this.address }, seams, recovered, {
-      leaderChanged: (leader) => process.backup?.leaderChanged(leader),
+    const self = { ...OPTIONS, ...ids, name: this.name, peerAddress: this.address };
+    const { driver, input } = wireDriver(self, seams, recovered, {
+      backup: () => process.backup,
       halted: (reason) => require(false, 'exception', () => `${this.name} halts: ${reason.message}`),
       faulted: (error) => {
         throw error;
@@ -226,15 +231,7 @@ export class OperatedMember {
     const trace = { event: (name: string, data: object) => this.#note(`${name} ${JSON.stringify(data)}`) };
     const backup = new ContinuousBackup(options, { ...seams, loop: loopOf(awake), archive, trace }, driver);
     Object.assign(process, { driver, endpoint, backup });
-    endpoint.start({
-      frame: (from, channel, frame) =>
-        enter(() =>
-          reportFrameKind(frame) === undefined ? driver.frame(from, channel, frame) : backup.receive(from, frame),
-        ),
-      unreachable: (peer) => enter(() => driver.unreachable(peer)),
-      introduced: (...peer) => enter(() => driver.introduced(...peer)),
-      refused: (peer, reason) => enter(() => driver.refused(peer, reason)),
-    });
+    endpoint.start(gatedInput(input, enter));
     this.#note('is up');
   }
 
