@@ -56,7 +56,7 @@ test('a bootstrap member alone on its list that has lost its disk bootstraps its
   } as const;
   const results = SEEDS.map((seed) => run({ seed, change, linesMax: LINES_MAX }));
   for (const { failure } of results) assert.equal(failure, undefined, failure?.message);
-  const stopped = results.flatMap((result) => linesWith(result, 'belongs to this cluster and is unknown to member'));
+  const stopped = results.flatMap((result) => linesWith(result, 'bootstrapped, from another data directory'));
   assert.ok(stopped.length > 0);
   for (const line of stopped) assert.match(line, / n1 +member halts: /);
 });

@@ -476,7 +476,7 @@ export class SimulatedMember implements Resident {
     const endpoint = network.endpoint(memberId, {
       address: this.address,
       clusterId,
-      isRemoved: peerChecks((): Driver => driver).isRemoved,
+      ...peerChecks((): Driver => driver),
       versions,
       isBesideFormer: this.#formerLives.length > 0,
     });
