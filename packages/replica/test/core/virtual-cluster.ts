@@ -10,7 +10,7 @@ import { initialiseDirectory } from '../../src/core/boot/bootstrap.js';
 import type { RecoveredState } from '../../src/core/boot/recovery.js';
 import type { Result } from '../../src/core/common/failure.js';
 import type { ReplicaOptions } from '../../src/core/common/options.js';
-import { Driver, type DriverSeams, type HaltReason } from '../../src/core/driver.js';
+import type { Driver, DriverSeams, HaltReason } from '../../src/core/driver.js';
 import type { Replica } from '../../src/core/replica.js';
 import { restoredBatch, restoredState } from '../../src/core/state/restore.js';
 import { StateMachine } from '../../src/core/state/state-machine.js';

@@ -14,11 +14,12 @@ import { Programs, type Release } from '../processes/programs.js';
 const VALUE = 'a value that is easy to find';
 
 function serveFlags(member: ProcessMember, all: readonly ProcessMember[]): string[] {
+  const addresses = all.slice(0, 3).map(({ address }) => address);
   return [
     'serve',
     `--listen=${member.address}`,
     `--peer-listen=${member.peerAddress}`,
-    `--join=${all.slice(0, 3).map(({ address }) => address)}`,
+    `--join=${addresses.join()}`,
     '--bootstrap-expect=3',
   ];
 }
@@ -31,7 +32,7 @@ function etcdFlags(member: ProcessMember, all: readonly ProcessMember[]): string
     `--advertise-client-urls=http://${member.address}`,
     `--listen-peer-urls=http://${member.peerAddress}`,
     `--initial-advertise-peer-urls=http://${member.peerAddress}`,
-    `--initial-cluster=${listed.map(({ name, peerAddress }) => `${name}=http://${peerAddress}`)}`,
+    `--initial-cluster=${listed.map(({ name, peerAddress }) => `${name}=http://${peerAddress}`).join()}`,
     `--initial-cluster-state=${isAdded ? 'existing' : 'new'}`,
     `--election-timeout=${STEADY_ELECTION_MS}`,
     '--strict-reconfig-check=false',
