@@ -126,10 +126,16 @@ function addHelp(program: Command): void {
     });
 }
 
+/** People who have a backup file try `quorate backup` first, and people who know another store try its flags. */
+const HINTS: Readonly<Record<string, string>> = {
+  backup: '; for a backup file, see quorate snapshot --help',
+  serve:
+    "; a cluster takes --name, --data-dir, --listen, --peer-listen, --bootstrap-expect and --join A,B,C; for etcd's flags, run quorate-etcd",
+};
+
 /** Adds a hint about --help to each command's usage errors. */
 function pointToHelp(command: Command, path: string): void {
-  // People who have a backup file try `quorate backup` first.
-  const hint = path.startsWith('quorate backup') ? '; for a backup file, see quorate snapshot --help' : '';
+  const hint = HINTS[path.split(' ')[1] ?? ''] ?? '';
   command.showHelpAfterError(`(see ${path} --help${hint})`);
   for (const one of command.commands) pointToHelp(one, `${path} ${one.name()}`);
 }

@@ -9,6 +9,7 @@ export {
   type Finding,
   foundersToken,
   mayBootstrap,
+  mustWithdraw,
   remembered,
 } from './core/boot/may-bootstrap.js';
 export { ANY_CLUSTER, type SecondCluster, secondCluster } from './core/members/second-cluster.js';

@@ -11,7 +11,7 @@ export interface TraceEvents {
   'forced-new-cluster': { memberId: number; index: number | undefined };
   /** `forceNewCluster` had no effect, because the last start had it too. */
   'force-ignored': { advice: string };
-  'waiting-for-members': { reason: string; problems: string };
+  'waiting-for-members': { reason: string; problems: string; advice?: string };
   /** `restore: 'if-empty'` cannot go on yet. The member tries again by itself. */
   'waiting-to-restore': { reason: string };
   restoring: { timeline: string; bytes: number; totalBytes: number };

@@ -71,6 +71,8 @@ export interface Newcomer {
   readonly peerAddress: string;
   /** Random id stored in the data directory. If a joining member finds its own id in a response, it knows that it has contacted itself. */
   readonly instance?: string;
+  /** Whether the member may bootstrap a cluster alone. @internal */
+  readonly isCandidate?: boolean;
 }
 
 export class HttpApi implements RequestHandler {

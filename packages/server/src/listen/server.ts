@@ -3,12 +3,12 @@
  * from the sockets is in connections.ts.
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { Server as NetServer, type Socket } from 'node:net';
+import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { listenAtHost } from '@quorate/replica/machine';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
 import { Budget } from '../budget/budget.js';
-import { type Address, parseAddress } from '../config/address.js';
+import { type Address, formatAddress, parseAddress } from '../config/address.js';
 import { HttpClaims } from './claims.js';
 import { type ConnectionsOwner, type Http2Listener, HttpConnections } from './connections.js';
 import { Deadlines } from './deadlines.js';
@@ -168,6 +168,12 @@ export class HttpServer implements ConnectionsOwner {
       listener.on('error', (error) => this.onFault(error));
     }
     return { host, port: listening.port };
+  }
+
+  /** The IP address and port of each listener. @internal */
+  get bound(): readonly string[] {
+    const addresses = [this.#connections.server, ...this.#furtherListeners].map((one) => one.address() as AddressInfo);
+    return addresses.map(({ address: host, port }) => formatAddress({ host, port }));
   }
 
   #furtherListener(entrance: Entrance | undefined): NetServer {

@@ -14,6 +14,7 @@ import {
   type Cofounder,
   type Finding,
   mayBootstrap,
+  mustWithdraw,
   remembered,
 } from '@quorate/replica/starting';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
@@ -21,6 +22,7 @@ import { type ClientRequest, RequestFailure, send } from '../http-api/client.js'
 import { statusAt } from '../http-api/member-status.js';
 import type { CallSecurity } from '../tls/call-security.js';
 import { readBootstrapList, readFounder, together } from './bootstrap-list.js';
+import { joinAdvice } from './join-advice.js';
 import type { Log } from './log.js';
 
 export interface JoinOptions {
@@ -31,6 +33,8 @@ export interface JoinOptions {
   readonly expect?: number | undefined;
   /** Called before the cluster is created, so that the caller can persist the bootstrap list. */
   readonly onBootstrap?: (founders: readonly Cofounder[]) => void;
+  /** Called when this member leaves the bootstrap to another candidate. */
+  readonly onWithdrawal?: () => void;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
@@ -59,13 +63,16 @@ const ATTEMPT_TIMEOUT_MIN_MS = 500;
 /** How long to wait for other members to start before creating a cluster. Those members may hold the data of an existing cluster. */
 const WAIT_FOR_OTHERS_MS = 5000;
 
+/** Interval of a waiting member's warnings. It exceeds ATTEMPT_TIMEOUT_MS, so that the first warning can name a silent address. */
+const REMINDER_MS = 6000;
+
 const LONE_FOUNDING =
   'bootstrapping a new cluster although most of the other members could not be reached: if they belong to an older cluster, stop this member, ' +
-  'empty its data directory and restart it when they are reachable. QUORATE_EXPECT prevents this';
+  'empty its data directory and restart it when they are reachable. --bootstrap-expect prevents this';
 
 const RESTORE_NEEDS_ALL =
   'a restore from the backup needs all members at the join addresses, because one that is down may have newer data: start them. ' +
-  'If they are gone for good, start this member with QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER';
+  'If they are gone for good, start this member with --bootstrap-expect 1 instead of --bootstrap';
 
 const RESTORER_LOST =
   'other members belong to a cluster, but have not accepted this member. If this member restored the backup and lost its disk before ' +
@@ -76,7 +83,14 @@ export class JoinError extends Error {
   override readonly name = 'JoinError';
 }
 
-type Explained = Finding & { readonly reason: string; readonly isStarting?: boolean };
+type Explained = Finding & { readonly reason: string; readonly isStarting?: boolean; readonly isTlsMismatch?: boolean };
+
+/** The state of a join. */
+interface Progress {
+  /** The latest result from each join address. */
+  readonly answers: Explained[];
+  waitsFor: string;
+}
 
 type Attempt =
   | { readonly kind: 'joined'; readonly result: JoinResult }
@@ -86,14 +100,32 @@ type Attempt =
 
 /** Resolves when the member may open. Rejects with a JoinError, or with the signal's reason. */
 export async function joinCluster(request: JoinRequest, options: JoinOptions): Promise<JoinResult | NewCluster> {
+  const progress: Progress = { answers: [], waitsFor: 'waiting to join a cluster' };
+  // A timer writes the warning, because one round over several silent addresses takes longer than an operator waits.
+  const reminder = setInterval(() => {
+    const { answers, waitsFor } = progress;
+    options.log.warn({ reasons: reasonsOf(answers), advice: joinAdvice(request, options, answers) }, waitsFor);
+  }, REMINDER_MS);
+  return await askInRounds(request, options, progress).finally(() => clearInterval(reminder));
+}
+
+function reasonsOf(answers: readonly Explained[]): readonly string[] {
+  return answers.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
+}
+
+async function askInRounds(
+  request: JoinRequest,
+  options: JoinOptions,
+  progress: Progress,
+): Promise<JoinResult | NewCluster> {
   const { addresses, log, signal } = options;
+  const { answers } = progress;
   const begunMs = performance.now();
   const planAfter = plannerOf(request, options);
   let deadlineMs = begunMs + (expectedOf(options) === undefined ? options.timeoutMs : Number.POSITIVE_INFINITY);
   const restore = new RestoreGuard(options);
   for (let round = 1; ; round += 1) {
-    const answers: Explained[] = [];
-    for (const address of addresses) {
+    for (const [position, address] of addresses.entries()) {
       const leftMs = Math.max(ATTEMPT_TIMEOUT_MIN_MS, deadlineMs - performance.now());
       const attempt = await ask(address, request, options, Math.min(ATTEMPT_TIMEOUT_MS, leftMs));
       signal?.throwIfAborted();
@@ -102,9 +134,9 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
         return attempt.result;
       }
       if (attempt.kind === 'refused') throw new JoinError(`joining was refused: ${attempt.reason}`);
-      answers.push(attempt);
+      answers[position] = attempt;
     }
-    const reasons = answers.filter(({ kind }) => kind !== 'self').map(({ reason }) => reason);
+    const reasons = reasonsOf(answers);
     const waitedMs = performance.now() - begunMs;
     const verdict = mayBootstrap(planAfter(answers, waitedMs), request.formerId !== undefined);
     const isHeld = verdict.kind === 'go' && (await restore.holds(answers));
@@ -115,6 +147,7 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       options.onBootstrap?.(founders);
       return { found: together(founders) };
     }
+    progress.waitsFor = verdict.kind === 'go' ? RESTORE_NEEDS_ALL : verdict.reason;
     restore.explain(answers, waitedMs);
     if (round === 1 && verdict.kind !== 'go') log.info({ addresses, reasons }, verdict.reason);
     else log.debug({ round, reasons }, 'still waiting to join a cluster');
@@ -122,10 +155,11 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) {
-      const isNew = answers.every(({ kind }) => kind === 'empty' || kind === 'self') && !options.found;
-      const advice = isNew ? '. To start a new cluster, give every member --bootstrap-expect (QUORATE_EXPECT)' : '';
+      const advice = joinAdvice(request, options, answers);
       const cause = reasons.join('; ') || 'the join addresses lead only to this member';
-      throw new JoinError(`could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice}`);
+      throw new JoinError(
+        `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,
+      );
     }
     const pauseMs = jittered(backoffMs(round - 1, BACK_OFF_FIRST_MS, BACK_OFF_MAX_MS, BACK_OFF_FACTOR), Math.random());
     await sleep(Math.min(leftMs, pauseMs), undefined, { signal }).catch(() => signal?.throwIfAborted());
@@ -142,7 +176,7 @@ class RestoreGuard {
     this.#options = options;
   }
 
-  /** Whether a member with SERVICE_RAFT_LEADER must wait although it may bootstrap: it would restore while another member is down. */
+  /** Whether a member with --bootstrap must wait although it may bootstrap: it would restore while another member is down. */
   async holds(answers: readonly Explained[]): Promise<boolean> {
     const { readBackup, expect, log } = this.#options;
     const reasons = answers.filter(({ kind }) => kind === 'absent').map(({ reason }) => reason);
@@ -182,13 +216,19 @@ function plannerOf(
 ): (round: readonly Finding[], waitedMs: number) => BootstrapPlan {
   const { expect, found, timeoutMs, waitForOthersMs = expect === 1 ? 0 : WAIT_FOR_OTHERS_MS } = options;
   const size = expectedOf(options);
-  if (!found && expect === undefined) return () => ({ kind: 'join-only' });
+  const self = { name, peerAddress, instance };
+  let onlyJoins = !found && expect === undefined;
   const lastCallMs = Math.min(waitForOthersMs, timeoutMs / 2);
   let findings: readonly Finding[] = [];
   return (round, waitedMs) => {
+    if (size === undefined && mustWithdraw(self, round)) {
+      onlyJoins = true;
+      options.onWithdrawal?.();
+    }
+    if (onlyJoins) return { kind: 'join-only' };
     findings = remembered(findings, round, size !== undefined);
     if (size === undefined) return { kind: 'alone', findings, isLastCall: waitedMs >= lastCallMs };
-    return { kind: 'together', size, self: { name, peerAddress, instance }, findings };
+    return { kind: 'together', size, self, findings };
   };
 }
 
@@ -225,7 +265,7 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
   } catch (error) {
     if (!(error instanceof RequestFailure)) throw error;
     const { kind, isTlsMismatch, message: reason } = error;
-    if (isTlsMismatch) return { kind: 'member', reason };
+    if (isTlsMismatch) return { kind: 'member', reason, isTlsMismatch };
     if (kind === 'lost') return await unclear(reason);
     return { kind: kind === 'refused' ? 'absent' : 'silent', reason };
   }
@@ -262,7 +302,7 @@ function judgeAnswer(address: string, status: number, body: string, instance: st
   if (code === 'no-cluster') {
     const isSelf = instance !== undefined && answer?.['instance'] === instance;
     if (isSelf) return { kind: 'self', reason };
-    return { kind: 'empty', reason, founder: readFounder(answer) };
+    return { kind: 'empty', reason, founder: readFounder(answer), isCandidate: answer?.['isCandidate'] === true };
   }
   if (typeof code !== 'string' || typeof message !== 'string') {
     return { kind: TURNED_AWAY.has(status) ? 'member' : 'silent', reason };

@@ -1,9 +1,11 @@
 /** Opens the listeners for clients and operators. If one fails, the error names the setting and the address, and suggests a fix. */
-import type { Address } from '../config/address.js';
+import { lookup } from 'node:dns/promises';
+import { type Address, isLoopback, parseAddress } from '../config/address.js';
 import type { Config } from '../config/settings.js';
 import { isForOperators } from '../listen/claims.js';
 import type { HttpServer } from '../listen/server.js';
 import type { EtcdOptions } from './etcd-options.js';
+import type { Log } from './log.js';
 import type { PortSecurity } from './open-tls.js';
 
 /**
@@ -16,7 +18,7 @@ export async function listenForClients(
   { serverAddress }: Config,
   etcdOptions: EtcdOptions | undefined,
 ): Promise<Address> {
-  const setting = etcdOptions === undefined ? 'SERVER_ADDRESS' : '--listen-client-urls';
+  const setting = etcdOptions === undefined ? '--listen' : '--listen-client-urls';
   const taken = await named(http.listen(serverAddress, tls.offerAt(serverAddress)), setting, serverAddress);
   for (const address of etcdOptions?.clientAddresses ?? []) {
     await named(http.listen(address, tls.offerAt(address)), '--listen-client-urls', address);
@@ -25,6 +27,23 @@ export async function listenForClients(
     await named(http.listen(address, tls.offerAt(address, isForOperators)), '--listen-metrics-urls', address);
   }
   return taken;
+}
+
+/** Debian and Ubuntu give a machine's own name the address 127.0.1.1. A listener at that name works, but only for this machine. */
+export async function warnOfLoopbackNames({ serverAddress, raftAddress = '' }: Config, log: Log): Promise<void> {
+  for (const [prefix, address] of [
+    ['--', serverAddress],
+    ['--peer-', raftAddress],
+  ] as const) {
+    const { host = '', port } = parseAddress(address) ?? {};
+    if (host === '' || isLoopback(address)) continue;
+    const bound = (await lookup(host, { all: true }).catch(() => [])).map((found) => found.address);
+    if (bound.length === 0 || !bound.every((one) => isLoopback(`[${one}]:0`))) continue;
+    log.warn(
+      `${prefix}listen ${address} accepts no other machine, because ${host} is the loopback address ${bound[0]} here (see /etc/hosts): ` +
+        `give ${prefix}listen 0.0.0.0:${port} ${prefix}advertise ${address}`,
+    );
+  }
 }
 
 const UNKNOWN_HOST =

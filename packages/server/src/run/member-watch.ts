@@ -22,7 +22,7 @@ const ASK_MS = 2_000;
 const COPY =
   'If not, two processes run on copies of one data directory: stop one of them, and give it an empty directory and a name of its own';
 const COPIED = `nothing to do if it has moved. ${COPY}`;
-const MORE_MEMORY = 'raise QUORATE_QUOTA_BYTES (--quota, or --quota-backend-bytes of quorate-etcd)';
+const MORE_MEMORY = 'raise QUORATE_QUOTA (--quota, or --quota-backend-bytes of quorate-etcd)';
 const MORE_HEAP =
   'give keys and leases more space in the JavaScript heap (NODE_OPTIONS=--max-old-space-size=MEGABYTES)';
 /**
@@ -31,7 +31,7 @@ const MORE_HEAP =
  */
 const HEAP_SIGN = 0.8;
 const UNREACHED =
-  'check that this address is right, that the other members resolve its name to this machine, and that nothing between the members blocks connections';
+  'check that this address is right, that the other members resolve its name to this machine, and that no firewall blocks connections';
 const LOST_MAJORITY =
   'start the others again; if they are lost for good, save a snapshot from a remaining member and restore it, or let that member continue alone (docs/operating/emergencies/lost-majority.md)';
 
@@ -157,7 +157,9 @@ export class MemberWatch {
     }
     const since = (this.#leaderlessSince ??= this.#last ?? sight);
     const lastedMs = sight.atMs - since.atMs;
-    if (lastedMs < NO_LEADER_MS || sight.atMs - this.#complainedAtMs < REPEAT_MS) return;
+    // A member that has heard from nobody since its start probably has a wrong address, and its operator is watching.
+    const limitMs = Object.values(sight.received).some((bytes) => bytes > 0) ? NO_LEADER_MS : SILENT_MS;
+    if (lastedMs < limitMs || sight.atMs - this.#complainedAtMs < REPEAT_MS) return;
     this.#complainedAtMs = sight.atMs;
     void this.#explain(status, since, sight);
   }
@@ -177,9 +179,10 @@ export class MemberWatch {
     const earlier = 2 * this.#options.electionMs > LOOK_EVERY_MS ? since.received : previous;
     const running = status.members.filter(({ id, voter }) => voter && (id === status.id || sight.reached.includes(id)));
     const unheard = running.filter(({ id }) => id !== status.id && sight.received[id] === earlier?.[id]).map(named);
-    if (unheard.length > 0 && isMajority(running.length, status.members)) {
+    // A member that has just joined learns the list of members from the leader.
+    if (status.members.length === 0 || (unheard.length > 0 && isMajority(running.length, status.members))) {
       const { peerAddress } = this.#options;
-      const advice = `these members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHED}`;
+      const advice = `other members run but send nothing to this one, and the cluster may be taking writes: ${UNREACHED}`;
       this.#log.warn({ unheard, peerAddress, advice }, 'no leader has reached this member');
       return;
     }

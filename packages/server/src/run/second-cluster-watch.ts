@@ -38,7 +38,7 @@ const FOREIGN_CALL: TraceEventName = 'network.other-cluster';
 
 const YIELDING =
   'This member is not ready, and refuses reads and writes. Decide which cluster to keep, save the data of the other ' +
-  '(quorate snapshot save FILE --stale --endpoint ADDRESS), stop all its members, and start them with empty data directories and the kept members in SERVICE_RAFT_JOIN_ADDR. ' +
+  '(quorate snapshot save FILE --stale --endpoint ADDRESS), stop all its members, and start them with empty data directories and the kept members in --join. ' +
   'If the other cluster is unrelated, remove its address from that list (docs/operating/emergencies/second-cluster.md)';
 const STAYING =
   'This member stays ready. Stop the members of the other cluster (docs/operating/emergencies/second-cluster.md)';

@@ -9,7 +9,7 @@ import type { HttpApi } from '../http-api/api.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { foundersOf } from './bootstrap-list.js';
 import type { EtcdOptions } from './etcd-options.js';
-import { listenForClients } from './listening.js';
+import { listenForClients, warnOfLoopbackNames } from './listening.js';
 import type { Log } from './log.js';
 import { openTls, type PortSecurity } from './open-tls.js';
 import { openUsers, type ServerUsers } from './open-users.js';
@@ -69,7 +69,8 @@ async function startWith(
   let taken: Address;
   try {
     taken = await listenForClients(http, tls, config, etcdOptions);
-    log.info({ address: formatAddress(taken) }, 'listening');
+    log.info({ address: formatAddress(taken), bound: http.bound }, 'listening');
+    if (etcdOptions === undefined) void warnOfLoopbackNames(config, log);
     opened.member = await openMember(config, { ...modules, onFault, trace: callers }, taken, api, etcdOptions, tls);
   } catch (error) {
     await closeHttp(http, 0);
@@ -127,7 +128,7 @@ function watchForSecondCluster(
   return second;
 }
 
-/** The bootstrap members that the data directory records. Undefined without QUORATE_EXPECT. */
+/** The bootstrap members that the data directory records. Undefined without --bootstrap-expect. */
 function bootstrapMembers(
   { expect, raftStoreDir = '' }: Config,
   member: Member,

@@ -25,7 +25,6 @@ const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
   ['member-promoted', 'info'],
   ['member-removed', 'info'],
   ['member-replaced', 'warn'],
-  ['waiting-for-members', 'info'],
   ['waiting-to-restore', 'warn'],
   ['restoring', 'info'],
   ['restored', 'warn'],
@@ -75,11 +74,16 @@ const CHECK_LEVELS = new Map<unknown, Level>([
   ['different', 'error'],
 ]);
 
+function levelOf(name: string, data: Readonly<Record<string, unknown>>): Level | undefined {
+  if (name === 'waiting-for-members') return 'advice' in data ? 'warn' : 'info';
+  return name === 'check' ? CHECK_LEVELS.get(data['result']) : LEVELS.get(name);
+}
+
 /** Returns a sink that logs each event, and then passes the event to `next`. */
 export function traceToLog(log: Log, next?: TraceSink): TraceSink {
   return {
     event(name, data) {
-      const level = (name === 'check' ? CHECK_LEVELS.get(data['result']) : LEVELS.get(name)) ?? 'debug';
+      const level = levelOf(name, data) ?? 'debug';
       if (log.isLevelEnabled(level)) log[level](data, name);
       next?.event(name, data);
     },

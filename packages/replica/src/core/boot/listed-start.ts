@@ -51,6 +51,11 @@ export const BOOTSTRAP_TIMES: BootstrapTimes = {
 };
 
 const PAUSE_FACTOR = 1.5;
+/** Interval at which a waiting member repeats its reason. */
+const REMINDER_MS = 4_000;
+const UNREACHED =
+  'start all members with the same --bootstrap-expect and --join, or --initial-cluster, and the same QUORATE_JOIN_TOKEN. ' +
+  'Each must listen on its peer address, not only on loopback, and no firewall may block that port';
 
 /** The circumstances of a bootstrap. */
 export interface Founding {
@@ -200,6 +205,7 @@ function* consult<T>(
   const views = new Map<number, PeerView>();
   const refusing = new Set<number>();
   let lastReason = '';
+  let remindedMs = 0;
   for (let pauseMs = 0; ; pauseMs = nextPause(pauseMs, times)) {
     const consulted = (yield { kind: 'consult', pauseMs, ...question }) as Consulted;
     for (const id of consulted.refusing ?? []) refusing.add(id);
@@ -215,7 +221,16 @@ function* consult<T>(
     if (isJoining && views.size === 0 && elapsedMs >= times.joinTimeoutMs) {
       throw new StartRefused(`cannot fetch cluster info from peer urls: ${problems}`);
     }
-    if (lastReason !== verdict.reason) trace.event('waiting-for-members', { reason: verdict.reason, problems });
+    const isDue = elapsedMs - remindedMs >= REMINDER_MS;
+    if (isDue) remindedMs = elapsedMs;
+    const isAmiss =
+      problems !== '' || [...views.values()].some(({ clusterId }) => clusterId !== question.own.clusterId);
+    if (isDue || lastReason !== verdict.reason)
+      trace.event('waiting-for-members', {
+        reason: verdict.reason,
+        problems,
+        ...(isDue && isAmiss && { advice: UNREACHED }),
+      });
     lastReason = verdict.reason;
   }
 }

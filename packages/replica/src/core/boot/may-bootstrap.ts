@@ -2,15 +2,17 @@
  * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through mayBootstrap(): those of the
  * server, of `open()` and of the simulator. Two clusters can never be merged, so a member that is in doubt waits [M9].
  *
- * Two rules hold for every plan:
+ * Three rules hold for every plan:
  * 1. A member that has belonged to a cluster never bootstraps another.
  * 2. No member bootstraps while a member that it asks belongs to a cluster, or did so at its last response.
+ * 3. No member bootstraps while a member that it asks is a candidate: one that may bootstrap alone. A candidate announces itself before
+ *    it asks, so at least one of two candidates sees the other. The one with the later name withdraws, and only joins.
  *
  * An empty data directory may be new or wiped, and a member that does not answer may belong to a cluster. The plans differ in how many
  * other members must be known to be empty:
  *
- *     alone      SERVICE_RAFT_LEADER     a majority, because the rest are too few to have acknowledged a write
- *     together   QUORATE_EXPECT=3        all bootstrap members: the members at the first three join addresses
+ *     alone      --bootstrap             a majority, because the rest are too few to have acknowledged a write
+ *     together   --bootstrap-expect 3    all bootstrap members: the members at the first three join addresses
  *     listed     --initial-cluster       a majority of the list (static-bootstrap.ts)
  */
 import type { PeerView } from '../members/peer-view.js';
@@ -29,7 +31,7 @@ export type Finding =
   /** The address is this member's own. */
   | { readonly kind: 'self' }
   /** The member at the address has never belonged to a cluster. */
-  | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined }
+  | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined; readonly isCandidate?: boolean }
   /**
    * The member belongs or belonged to a cluster, or may do so: it is still reading its data, or it refuses to be asked. A bootstrap member
    * without a leader reports its `founders`.
@@ -71,7 +73,7 @@ const FORMER_MEMBER =
 const WAITING_TO_JOIN = 'waiting to join a cluster';
 const WAITING_FOR_OTHERS =
   'the data directory is empty and most of the other members cannot be reached: waiting for them, because they may belong to a cluster. ' +
-  'QUORATE_EXPECT=1 instead of SERVICE_RAFT_LEADER bootstraps one at once';
+  '--bootstrap-expect 1 instead of --bootstrap bootstraps one at once';
 const WAITING_FOR_REFUSING =
   'a server at a listed peer address refuses queries, and may belong to a cluster: correct the certificates or the address, or stop ' +
   'that server and restart this member';
@@ -80,11 +82,26 @@ const WAITING_FOR_REFUSING =
 export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): BootstrapVerdict<Bootstrap> {
   if (hasBelonged) return { kind: 'refuse', reason: FORMER_MEMBER };
   if (plan.kind === 'join-only') return { kind: 'refuse', reason: WAITING_TO_JOIN };
+  const [candidate] = plan.kind === 'listed' ? [] : candidatesIn(plan.findings);
+  if (candidate !== undefined) return wait(`${WAITING_TO_JOIN}, which ${candidate.name} may bootstrap`);
   if (plan.kind === 'alone') return alone(plan.findings, plan.isLastCall);
   if (plan.kind === 'together') return together(plan.size, plan.self, plan.findings);
   const verdict = judgeBootstrap(plan, plan.views, plan.isLastCall);
   if (verdict.kind !== 'go') return verdict;
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
+}
+
+/** Whether a candidate must leave the bootstrap to another one. The instance decides between equal names. */
+export function mustWithdraw(self: Cofounder, findings: readonly Finding[]): boolean {
+  return candidatesIn(findings).some(({ name, instance }) =>
+    name === self.name ? instance < self.instance : name < self.name,
+  );
+}
+
+function candidatesIn(findings: readonly Finding[]): readonly Cofounder[] {
+  return findings.flatMap((found) =>
+    found.kind === 'empty' && found.isCandidate === true ? (found.founder ?? []) : [],
+  );
 }
 
 function alone(findings: readonly Finding[], isLastCall: boolean): BootstrapVerdict<Bootstrap> {
@@ -108,7 +125,23 @@ function together(size: number, self: Cofounder, findings: readonly Finding[]): 
   // A member may leave its own address out of a list that has only the other bootstrap members.
   const founders = listed.length < size && !listed.includes(self) ? [self, ...listed] : listed.slice(0, size);
   const known = founders.filter((founder) => founder !== undefined);
+  const clash = clashAmong(known);
+  if (clash !== undefined) return wait(clash);
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
+}
+
+/** Finds the setting that was copied from one machine to another, and not changed. */
+function clashAmong(founders: readonly Cofounder[]): string | undefined {
+  for (const [position, one] of founders.entries()) {
+    const shares = (field: keyof Cofounder): boolean =>
+      founders.slice(0, position).some((other) => other[field] === one[field]);
+    if (shares('instance')) return `two join addresses lead to ${one.name}: list each member once in --join`;
+    if (shares('name'))
+      return `two members are named ${one.name}: give each its own --name, and an empty data directory`;
+    if (shares('peerAddress'))
+      return `two members have the peer address ${one.peerAddress}: give each its machine's address in --peer-listen or --peer-advertise`;
+  }
+  return undefined;
 }
 
 /**

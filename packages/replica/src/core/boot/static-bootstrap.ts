@@ -50,7 +50,8 @@ export function judgeBootstrap(
   const foreign = views.find((view) => view.clusterId !== clusterId && view.isMember && view.clusterId !== 0);
   if (foreign !== undefined) {
     return refuse(
-      `cluster ID mismatch: member ${memberIdText(foreign.memberId)} belongs to ${memberIdText(foreign.clusterId)}, not to ${memberIdText(clusterId)}`,
+      `cluster ID mismatch: member ${memberIdText(foreign.memberId)} belongs to ${memberIdText(foreign.clusterId)}, not to ${memberIdText(clusterId)}. ` +
+        'All members need the same --bootstrap-expect and --join, or --initial-cluster and its token',
     );
   }
   const known = judgeMember(memberId, views);

@@ -95,9 +95,12 @@ export async function openMember(
   const onBootstrap = (members: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, members);
   const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
-    if (request.formerId === undefined) api.enterNoCluster(request);
+    const announce = (isCandidate: boolean): void => {
+      if (request.formerId === undefined) api.enterNoCluster({ ...request, isCandidate });
+    };
+    announce(found);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
-    const plan = { found, expect, onBootstrap, readBackup };
+    const plan = { found, expect, onBootstrap, readBackup, onWithdrawal: () => announce(false) };
     return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
@@ -139,7 +142,5 @@ async function requireSoleMember(member: Member): Promise<void> {
   const { length } = member.cluster.status().members;
   if (length <= 1) return;
   await member.close();
-  throw new Error(
-    `the data directory belongs to a cluster of ${length} members: give --peer-listen and --join (SERVICE_RAFT_ADDR and SERVICE_RAFT_JOIN_ADDR)`,
-  );
+  throw new Error(`the data directory belongs to a cluster of ${length} members: give --peer-listen and --join`);
 }

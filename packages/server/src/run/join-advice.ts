@@ -1,0 +1,39 @@
+/** Explains why a new member finds no cluster. The most specific evidence comes first. */
+import type { JoinRequest } from '@quorate/replica';
+import type { Finding } from '@quorate/replica/starting';
+import { parseAddress } from '../config/address.js';
+
+interface JoinSettings {
+  readonly addresses: readonly string[];
+  readonly found: boolean;
+  readonly expect?: number | undefined;
+}
+
+const portOf = (address: string): number | undefined => parseAddress(address)?.port;
+
+/** `findings` are in the order of the join addresses. Returns undefined if the responses speak for themselves. */
+export function joinAdvice(
+  { peerAddress, clientAddress }: JoinRequest,
+  { addresses, found, expect }: JoinSettings,
+  findings: readonly (Finding & { readonly isTlsMismatch?: boolean })[],
+): string | undefined {
+  const has = (kind: Finding['kind']): boolean => findings.some((finding) => finding.kind === kind);
+  const unreached = addresses.filter((_, at) => findings[at]?.kind === 'absent' || findings[at]?.kind === 'silent');
+  const peerPorts = unreached.filter((address) => portOf(address) === portOf(peerAddress));
+  if (peerPorts.length > 0)
+    return `--join takes client ports, such as ${clientAddress}, but ${peerPorts[0]} has the number of this member's peer port`;
+  if (findings.some(({ isTlsMismatch }) => isTlsMismatch))
+    return 'give all members --tls-dir, with the files of one run of `quorate certificates`, and name each host of --join there with --host';
+  if (has('member')) return undefined;
+  if (unreached.length > 0) {
+    const own =
+      has('self') || addresses.length !== expect ? '' : 'none of the join addresses has led to this member yet; ';
+    const cure = has('silent')
+      ? 'check the spelling, that the machine is up, and that no firewall blocks the port'
+      : `start that member. If it runs, it listens on another address: give it --listen 0.0.0.0:${portOf(unreached[0] ?? '')}`;
+    return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
+  }
+  if (found || findings.some((finding) => finding.kind === 'empty' && finding.isCandidate)) return undefined;
+  if (expect === undefined) return 'to start a new cluster, give every member --bootstrap-expect';
+  return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} members`;
+}
