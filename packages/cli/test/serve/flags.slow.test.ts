@@ -67,7 +67,7 @@ test('three flags run a single member, which grows into a cluster', async (t) =>
 test('a member that finds only empty members says how to bootstrap', async (t) => {
   const [a, peer] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
   const line = `serve --name a --data-dir a --listen ${a} --peer-listen ${peer} --join ${a} --service-raft-timeout 1s`;
-  assert.match(workplace(t).run(line).stderr, /To start a new cluster, give every member --bootstrap-expect/);
+  assert.match(workplace(t).run(line).stderr, /to start a new cluster, give every member --bootstrap-expect/);
 });
 
 test("a variable's name is a flag for the same setting as the plain flag", (t) => {

@@ -177,8 +177,8 @@ test('an error about an address names the setting, the address and what to do', 
       ({ message }: Error) => message,
     );
   const advice = 'another process listens there already: stop that one, or choose another port';
-  assert.equal(await refusal(used), `SERVER_ADDRESS: cannot listen on ${used}: ${advice}`);
-  const unknown = 'SERVER_ADDRESS: cannot listen on host.invalid:1: this host is not known here: give a name';
+  assert.equal(await refusal(used), `--listen: cannot listen on ${used}: ${advice}`);
+  const unknown = '--listen: cannot listen on host.invalid:1: this host is not known here: give a name';
   assert.ok((await refusal('host.invalid:1')).startsWith(unknown));
   const place = { clientAddresses: [], metricsAddresses: [], peerAddresses: [], settings: ETCD_DEFAULTS, member: {} };
   for (const [setting, serverAddress, more] of [
@@ -256,7 +256,7 @@ test('joining ends after its time limit with the reason, and at once when it is 
   const nobody = await nobodyAt();
   await assert.rejects(joinCluster(request, { addresses: [nobody], found: false, timeoutMs: 30, log }), {
     name: 'JoinError',
-    message: `could not join within SERVICE_RAFT_TIMEOUT: ${nobody}: connection refused`,
+    message: `could not join within SERVICE_RAFT_TIMEOUT: ${nobody}: connection refused; no member responds at ${nobody}: start that member, or correct --join`,
   });
   const stop = new AbortController();
   const options = { addresses: [nobody], found: false, timeoutMs: 60_000, log, signal: stop.signal };

@@ -20,11 +20,12 @@ import {
   readingsOfVariable,
   withoutFileMarks,
 } from './readings.js';
-import { missingSettings } from './required.js';
+import { ignoredMemberLists, missingSettings } from './required.js';
 import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
   JSON_BYTES_PER_BYTE_MAX,
+  runsAlone,
   type Setting,
   type SettingKey,
   settingKeys,
@@ -143,6 +144,10 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   if (isFileWhole) errors.push(...missingSettings(values));
   const derived = derive(values, entries, errors, warnings);
   checkRelations(derived, errors, warnings);
+  if (runsAlone(derived as Config) && sources.memberIn?.(derived.raftStoreDir ?? '') === undefined) {
+    const written = [...file.values].map(([name, { readings }]) => [name, readings.at(-1)] as const);
+    errors.push(...ignoredMemberLists([...Object.entries(sources.env), ...written]));
+  }
   if (errors.length > 0) return { ok: false, errors, warnings };
   return {
     ok: true,

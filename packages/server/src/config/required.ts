@@ -3,6 +3,7 @@
  * embedded store. Any other member needs a peer address, and a way into a cluster.
  */
 import { type SettingKey, settingKeys, settings } from './settings.js';
+import { VARIABLES } from './variables.js';
 
 /** The parsed settings. A setting that failed to parse has no key here, and one that is not set has its default or undefined. */
 type Values = Readonly<Partial<Record<SettingKey, unknown>>>;
@@ -25,4 +26,19 @@ export function missingSettings(values: Values): readonly string[] {
     if (key === 'raftAddress') return isAlone ? [] : NO_PEER_ADDRESS;
     return `${variable} is required: set it, or give --${flag}; allowed: ${kind.allowed}`;
   });
+}
+
+/** Names that people guess for --join, and etcd's name for it. */
+const MEMBER_LIST = /^(?:QUORATE|SERVICE_RAFT|ETCD)_(?:\w+_)?(?:(?:JOIN|PEERS)(?:_ADDR\w*|_URLS?)?|INITIAL_CLUSTER)$/;
+
+/** Returns an error for each ignored variable that lists several members. Each of those members would otherwise create its own store. */
+export function ignoredMemberLists(variables: readonly (readonly [string, string | undefined])[]): readonly string[] {
+  const advice =
+    "give --peer-listen, --bootstrap-expect and --join, or run quorate-etcd with etcd's settings. To run alone, remove the variable";
+  return variables
+    .filter(([name, text = '']) => MEMBER_LIST.test(name) && !VARIABLES.includes(name) && text.includes(','))
+    .map(
+      ([name]) =>
+        `${name} lists members, but is not a setting, so this member would create a store of its own: ${advice}`,
+    );
 }

@@ -1,7 +1,7 @@
 /** Explains why a new member finds no cluster. The most specific evidence comes first. */
 import type { JoinRequest } from '@quorate/replica';
 import type { Finding } from '@quorate/replica/starting';
-import { parseAddress } from '../config/address.js';
+import { isLoopback, parseAddress } from '../config/address.js';
 
 interface JoinSettings {
   readonly addresses: readonly string[];
@@ -28,9 +28,12 @@ export function joinAdvice(
   if (unreached.length > 0) {
     const own =
       has('self') || addresses.length !== expect ? '' : 'none of the join addresses has led to this member yet; ';
+    const remote = unreached.find((address) => !isLoopback(address));
+    const listen =
+      remote === undefined ? '' : `. If it listens only on another address, give it --listen 0.0.0.0:${portOf(remote)}`;
     const cure = has('silent')
       ? 'check the spelling, that the machine is up, and that no firewall blocks the port'
-      : `start that member. If it runs, it listens on another address: give it --listen 0.0.0.0:${portOf(unreached[0] ?? '')}`;
+      : `start that member, or correct --join${listen}`;
     return `${own}no member responds at ${unreached.join(', ')}: ${cure}`;
   }
   if (found || findings.some((finding) => finding.kind === 'empty' && finding.isCandidate)) return undefined;

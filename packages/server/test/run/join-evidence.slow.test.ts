@@ -119,7 +119,7 @@ test('a member with SERVICE_RAFT_LEADER does not restore while another member is
     ['bootstraps', 'bootstraps'],
   );
   assert.equal(warnings.length, 1);
-  assert.match(warnings.join(), /needs all members.*QUORATE_EXPECT=1/);
+  assert.match(warnings.join(), /needs all members.*--bootstrap-expect 1/);
   const empty = createServer(responding(503, JSON.stringify(NO_CLUSTER)));
   assert.equal(await outcome(t, empty, { found: true, readBackup: findsBackup }), 'bootstraps');
 });
@@ -170,4 +170,19 @@ test('with QUORATE_RESTORE, a member outwaits its timeout while another member m
   for (const refusal of [starting, NO_CLUSTER]) assert.deepEqual(await joinAfter(refusal, true), joined);
   await assert.rejects(joinAfter(starting, false), /could not join within/);
   await assert.rejects(joinAfter(JSON.parse(NO_LEADER) as object, true), /could not join within/);
+});
+
+test('[M9] no member bootstraps beside a candidate, and the candidate with the later name withdraws', async (t) => {
+  const candidate = (name: string): Server =>
+    createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
+  for (const [name, withdraws] of [
+    ['a', true],
+    ['one', false],
+    ['z', false],
+  ] as const) {
+    const onWithdrawal = t.mock.fn();
+    assert.equal(await outcome(t, candidate(name), { found: true, onWithdrawal }), 'waits');
+    assert.equal(onWithdrawal.mock.callCount() > 0, withdraws, name);
+  }
+  assert.equal(await outcome(t, candidate('z'), { expect: 2 }), 'waits');
 });

@@ -86,7 +86,7 @@ test('a full store is reported once, and again when it has free space', () => {
   scene.member.quotaBytes = 1001;
   scene.member.alarms = [{ member: 1, alarm: 'no-space' }];
   scene.pass(30, 2, 3);
-  assert.match(String(scene.lines[0]?.['advice']), /del --prefix .* `quorate compact`, or raise QUORATE_QUOTA_BYTES/);
+  assert.match(String(scene.lines[0]?.['advice']), /del --prefix .* `quorate compact`, or raise QUORATE_QUOTA /);
   assert.deepEqual(scene.said(), ['warn: the store has reached its quota: writes that need more memory are refused']);
   scene.member.alarms = [];
   scene.pass(30, 2, 3);
