@@ -4,7 +4,7 @@
 #     install-test-tools.sh               all that `make test-all` needs: Debian's programs and Chromium; helm, docker-compose, actionlint,
 #                                         SeaweedFS, shellcheck, Deno, Bun and Kubernetes (needs micromamba); hadolint (needs
 #                                         Python); and etcd 3.7 with its tools (needs Go)
-#     install-test-tools.sh debian        Debian's programs: etcd, etcdctl, nghttp and h2load, unless they are on the PATH
+#     install-test-tools.sh debian        Debian's programs: etcd, etcdctl, nghttp, h2load and ip, unless they are on the PATH
 #     install-test-tools.sh chromium      Debian's programs, and Chromium with two fonts, unless it is on the PATH
 #     install-test-tools.sh s3            Debian's programs, and SeaweedFS as an S3 server (needs micromamba)
 #     install-test-tools.sh benchmarks    Debian's programs, and an optimized etcd 3.7 in .tools/benchmarks (needs Go)
@@ -77,11 +77,13 @@ EOF
 debian() {
   prepare_apt debian || return
   # The names of these libraries differ between releases. The others are part of the base system.
-  libraries=$(private_apt apt-cache depends nghttp2-client |
-    sed -nE 's/^ *Depends: (lib(nghttp2|ev|jemalloc|jansson|c-?ares|xml2).*)/\1/p')
+  libraries=$(private_apt apt-cache depends nghttp2-client iproute2 |
+    sed -nE 's/^ *Depends: (lib(nghttp2|ev|jemalloc|jansson|c-?ares|xml2|bpf|elf|mnl|bsd).*)/\1/p')
   # shellcheck disable=SC2086 # one word for each library
-  private_apt apt-get download etcd-server etcd-client nghttp2-client $libraries || return
+  private_apt apt-get download etcd-server etcd-client nghttp2-client iproute2 $libraries || return
   for package in ./*.deb; do dpkg -x "$package" "$tools/debian" || return; done
+  # Older releases keep ip outside /usr.
+  [ -e "$tools/debian/usr/bin/ip" ] || ln -s ../../bin/ip "$tools/debian/usr/bin/ip" || return
   for name in $missing; do
     cat >"$scratch/$name" <<EOF
 #!/bin/sh
@@ -213,7 +215,7 @@ if [ "${1:-}" = node ]; then
 fi
 
 missing=
-for name in etcd etcdctl nghttp h2load; do
+for name in etcd etcdctl nghttp h2load ip; do
   has "$name" || [ -x "$tools/bin/$name" ] || missing="$missing $name"
 done
 [ -z "$missing" ] || attempt "${missing# }" apt-get debian

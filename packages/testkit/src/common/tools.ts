@@ -22,6 +22,7 @@ const INSTALLERS: Readonly<Record<string, string>> = {
   h2load: 'apt-get',
   hadolint: 'python3',
   helm: 'micromamba',
+  ip: 'apt-get',
   'kube-apiserver': 'micromamba',
   nghttp: 'apt-get',
   shellcheck: 'micromamba',
