@@ -236,7 +236,9 @@ helmTest('continuous backup gives members and the verify job the same settings',
 
 test('the files in deploy/ name only settings that exist, also in their comments', () => {
   const known = new Set(
-    Object.values(SETTINGS).flatMap(({ name, secret }) => (secret ? [name, `${name}_FILE`] : name)),
+    Object.values(SETTINGS).flatMap(({ name, variable, secret }) =>
+      secret ? [name, `${name}_FILE`] : [name, variable],
+    ),
   );
   // These are the variables of the commands and of Compose, and prefixes in templates.
   const others = /^QUORATE_(?:ENDPOINTS|CACERT|CERT|KEY|USER|PASSWORD_FILE|IMAGE|BACKUP_SECRETS|BACKUP_)$/;
