@@ -1,5 +1,5 @@
 /**
- * The list of the members that bootstrapped a cluster together (QUORATE_EXPECT). Each bootstrap member stores the list next to its log
+ * The list of the members that bootstrapped a cluster together (QUORATE_BOOTSTRAP_EXPECT). Each bootstrap member stores the list next to its log
  * before it writes the first entry. A bootstrap member whose bootstrap was interrupted later fetches the list from another bootstrap
  * member.
  */

@@ -4,11 +4,11 @@ import type { EtcdSettings } from '../etcd/common/settings.js';
 import type { TlsPlan } from '../tls/plan.js';
 
 export interface EtcdOptions {
-  /** Client listen addresses (host:port) in addition to SERVER_ADDRESS. */
+  /** Client listen addresses (host:port) in addition to QUORATE_LISTEN. */
   readonly clientAddresses: readonly string[];
   /** Listen addresses (host:port) that serve only health checks and metrics. */
   readonly metricsAddresses: readonly string[];
-  /** Peer listen addresses (host:port) in addition to SERVICE_RAFT_ADDR. */
+  /** Peer listen addresses (host:port) in addition to QUORATE_PEER_LISTEN. */
   readonly peerAddresses: readonly string[];
   readonly settings: Omit<EtcdSettings, 'electionMs'>;
   /** If set, new passwords are hashed by bcrypt with this cost, so that etcd can check them. */
