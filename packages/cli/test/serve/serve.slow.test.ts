@@ -405,3 +405,18 @@ test('questions for the status of other members carry a token derived from the j
   await joining;
   assert.deepEqual(new Set(tokens), new Set([statusTokenOf(token)]));
 });
+
+test('the time until a member is ready includes the reading of its data', async (t) => {
+  const own = createLog({ level: 'silent', format: 'json' });
+  const info = t.mock.method(own, 'info');
+  const now = performance.now.bind(performance);
+  const openMember: OpenMember = async () => {
+    t.mock.method(performance, 'now', () => now() + 55_000);
+    return new FakeMember();
+  };
+  const server = await startServer(config({}), { openMember, openStandalone, log: own });
+  t.after(() => server.close());
+  const ready = () => info.mock.calls.find((call) => call.arguments[1] === 'ready')?.arguments[0];
+  await waitFor(() => ready() !== undefined);
+  assert.ok((ready() as { afterMs: number }).afterMs >= 55_000);
+});

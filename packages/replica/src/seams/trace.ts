@@ -6,6 +6,7 @@ import type { Channel } from './network.js';
 
 /** Maps each event name to its fields. Keep event and field names stable, because operators search logs for them. */
 export interface TraceEvents {
+  recovering: { snapshotPercent: number; appliedIndex: number };
   recovered: { snapshotIndex: number; appliedIndex: number; lastIndex: number };
   'log-torn-tail': { file: string; offset: number; bytes: number };
   'forced-new-cluster': { memberId: number; index: number | undefined };

@@ -56,6 +56,7 @@ async function startWith(
   modules: ServerModules,
   etcdOptions: EtcdOptions | undefined,
 ): Promise<RunningServer> {
+  const startedAtMs = performance.now();
   const { tls, users, opened } = prepared;
   const { log, live } = modules;
   const { api, http, etcd, page, metrics, changing, addresses, onFault } = assemble(
@@ -82,7 +83,7 @@ async function startWith(
     etcdOptions === undefined && mayBootstrapAlone(config) && config.raftJoinAddresses.length === 0;
   etcd.attach(member);
   if (live !== undefined) changing.attach(member);
-  becomeReady(member, config, { api, tls, users, log }, addresses);
+  announceReady(member, secure(member, config, { api, tls, users, log }, addresses), log, startedAtMs);
   const access = { security: tls.calls, token: config.joinToken };
   const second = watchForSecondCluster(member, config, { api, tls, callers, access, log });
   metrics.addCluster(second);
@@ -99,19 +100,19 @@ interface Parts {
   readonly log: Log;
 }
 
-/** Enables authentication if the settings ask for it, warns of open ports, and logs when the member is ready. */
-function becomeReady(
+/** Enables authentication if the settings ask for it, and warns of open ports. */
+function secure(
   member: Member,
   config: Config,
   { api, tls, users, log }: Parts & { readonly users: ServerUsers },
   addresses: readonly string[],
-): void {
+): Promise<void> {
   const gate = users.callers.gateOf(member.door as ServedDoor);
   api.health.awaitsAuth = () => gate.awaitsAuth;
   const requireCertificates = tls.isRequired && tls.clients?.requiresCertificate === true;
   const secured = secureStart(member, config, { gate, addresses, requireCertificates }, log);
   void secured.then(() => warnIfPeerPortIsOpen(member, config, tls, log));
-  announceReady(member, secured, log);
+  return secured;
 }
 
 function watchForSecondCluster(
@@ -141,8 +142,7 @@ const AWAITS_DATA =
   "waiting for the leader's snapshot, which it sends after a check that its data equals the other members'. Both take longer " +
   'with more data; `quorate status` shows a check that has failed';
 
-function announceReady(member: Member, secured: Promise<void>, log: Log): void {
-  const startedAtMs = performance.now();
+function announceReady(member: Member, secured: Promise<void>, log: Log, startedAtMs: number): void {
   const reminder = setInterval(() => {
     const { leaderId, appliedIndex } = member.cluster.status();
     if (leaderId === 0 || appliedIndex > 0) return;

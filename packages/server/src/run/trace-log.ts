@@ -14,6 +14,7 @@ type Level = 'debug' | 'info' | 'warn' | 'error';
 
 /** Log levels of the events that are logged above `debug`. */
 const LEVELS: ReadonlyMap<string, Level> = new Map<TraceEventName, Level>([
+  ['recovering', 'info'],
   ['recovered', 'info'],
   ['role', 'info'],
   ['configuration', 'debug'],

@@ -256,11 +256,20 @@ function drawInstance(random: Random): string {
   return parts.map((part) => part.toString(16).padStart(INSTANCE_DIGITS, '0')).join('');
 }
 
+/** Interval at which a long recovery reports its progress. */
+const PROGRESS_MS = 3_000;
+
 /** Reads the data directory in slices, so that the process can do other work. */
-function* recoverInSlices(seams: RecoverySeams, options: WalOptions, restored?: StateMachine): Booting<RecoveredState> {
-  const recovery = recover(seams, options, restored);
+function* recoverInSlices(seams: BootSeams, options: WalOptions, restored?: StateMachine): Booting<RecoveredState> {
+  const progress = { snapshotPercent: 0, appliedIndex: 0 };
+  const recovery = recover(seams, options, restored, progress);
+  let reportedMs = seams.clock.nowMs();
   for (let step = recovery.next(); ; step = recovery.next()) {
     if (step.done === true) return step.value;
+    if (seams.clock.nowMs() - reportedMs >= PROGRESS_MS) {
+      reportedMs = seams.clock.nowMs();
+      seams.trace.event('recovering', { ...progress });
+    }
     yield { kind: 'breathe' };
   }
 }
@@ -269,7 +278,7 @@ function* recoverInSlices(seams: RecoverySeams, options: WalOptions, restored?: 
  * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
  * otherwise split the new cluster at the next restart.
  */
-function* forceOnce(seams: RecoverySeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
+function* forceOnce(seams: BootSeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
   const { disk, trace } = seams;
   const { forceNewCluster: isForced, dateMs = 0 } = options;
   const wasForced = disk.list('').includes(FORCED_FILE);
@@ -284,7 +293,7 @@ function* forceOnce(seams: RecoverySeams, log: WalOptions, options: BootOptions,
 }
 
 /** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
-function* becomeOnlyMember(seams: RecoverySeams, options: WalOptions, timeMs: number): Booting<void> {
+function* becomeOnlyMember(seams: BootSeams, options: WalOptions, timeMs: number): Booting<void> {
   const { initial, wal, state } = yield* recoverInSlices(seams, options);
   yield written((done) => wal.whenStarted(done));
   const { clusterVersion, revision } = state.store;

@@ -27,6 +27,12 @@ export interface RecoveredState {
   readonly snapshot: SnapshotFile | undefined;
 }
 
+/** The progress of a recovery, which loads the snapshot and then applies the log. */
+export interface RecoveryProgress {
+  snapshotPercent: number;
+  appliedIndex: number;
+}
+
 export interface RecoverySeams {
   readonly disk: Disk;
   readonly platform: Platform;
@@ -41,9 +47,11 @@ export function* recover(
   seams: RecoverySeams,
   options: WalOptions,
   written?: StateMachine,
+  progress: RecoveryProgress = { snapshotPercent: 0, appliedIndex: 0 },
 ): Generator<void, RecoveredState> {
   const [snapshot] = listSnapshots(seams.disk);
-  const state = written ?? (yield* loadSnapshot(seams, options, snapshot));
+  const state = written ?? (yield* loadSnapshot(seams, options, snapshot, progress));
+  progress.snapshotPercent = 100;
   if (snapshot !== undefined) state.adopt(options.memberId);
   const { index, term } = state.position;
   const recent = new RecentEntries({ index, term });
@@ -54,6 +62,7 @@ export function* recover(
     let at = 0;
     do {
       at = state.replay(step.value, at, REPLICA_LIMITS.committedBytesPerTurnMax);
+      progress.appliedIndex = state.appliedIndex;
       yield;
       yield* garbage.sweepIfDue();
     } while (at < step.value.length);
@@ -84,19 +93,22 @@ function* loadSnapshot(
   seams: RecoverySeams,
   options: WalOptions,
   snapshot: SnapshotFile | undefined,
+  progress: RecoveryProgress,
 ): Generator<void, StateMachine> {
   if (snapshot === undefined) return new StateMachine(seams.platform);
   const loader = StateMachine.loader(seams.platform);
   // Preallocate for the log too, while the heap is still small. Snapshots are taken when the log reaches about the size of the state.
   loader.expect(snapshot.bytes, Math.min(logBytes(seams.disk), LOG_BYTES_PER_SNAPSHOT_BYTE * snapshot.bytes));
   const reader = readSnapshot(seams.disk, seams.platform, options, snapshot);
-  for (;;) {
+  for (let bytes = 0; ; ) {
     const step = reader.next();
     if (step.done === true) {
       while (loader.prepare()) yield;
       return loader.finish(step.value);
     }
     loader.push(step.value.bytes, step.value.checksum);
+    bytes += step.value.bytes.length;
+    progress.snapshotPercent = Math.round((100 * bytes) / snapshot.bytes);
     yield;
   }
 }
