@@ -118,11 +118,16 @@ function layNode(root: string): void {
   write(root, 'etc/nsswitch.conf', 'hosts: files dns\n');
 }
 
-/** Copies all dependencies of a package, direct and indirect. */
-function layDependencies(manifestFile: string, modules: string, done: Set<string>): void {
+/** Copies all dependencies of a package, direct and indirect, and the packages in `optional` with theirs. */
+function layDependencies(
+  manifestFile: string,
+  modules: string,
+  done: Set<string>,
+  optional: readonly string[] = [],
+): void {
   const { dependencies = {} } = readManifest(manifestFile);
   const { resolve } = createRequire(manifestFile);
-  for (const name of Object.keys(dependencies)) {
+  for (const name of [...Object.keys(dependencies), ...optional]) {
     const folder = (resolve.paths(name) ?? [])
       .map((at) => path.join(at, name))
       .find((at) => existsSync(path.join(at, 'package.json')));
@@ -140,7 +145,9 @@ function layPackage(root: string): void {
   if (!existsSync(programs)) throw new Error('build first: make build');
   cpSync(programs, path.join(root, HOME, 'dist', 'programs'), { recursive: true });
   for (const file of ['package.json', 'LICENSE']) place(path.join(ROOT, file), root, path.join(HOME, file));
-  layDependencies(path.join(ROOT, 'package.json'), path.join(root, HOME, 'node_modules'), new Set());
+  layDependencies(path.join(ROOT, 'package.json'), path.join(root, HOME, 'node_modules'), new Set(), [
+    '@aws-sdk/credential-provider-node',
+  ]);
   for (const name of PROGRAMS) layProgram(root, name, name);
 }
 

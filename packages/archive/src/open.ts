@@ -76,7 +76,10 @@ async function openBucket(
   if (location.kind === 'directory') return new DirectoryBucket(location.url, location.path, mustExist, lastGeneration);
   const { s3 = {} } = target;
   const ca = s3.caFile === undefined ? undefined : await readAuthorities(s3.caFile);
-  const credentials = await openCredentials(s3, env, ca, doubt);
+  const credentials =
+    s3.awsSdk === true
+      ? await (await import('./bucket/sdk-credentials.js')).sdkCredentials(s3, env, location.region)
+      : await openCredentials(s3, env, ca, doubt);
   const { S3Bucket } = await import('./bucket/s3-bucket.js');
   return new S3Bucket(location, { credentials, ca });
 }

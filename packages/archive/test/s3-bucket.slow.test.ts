@@ -117,7 +117,10 @@ test('no other response passes for a short listing, a missing file or a stored o
 
 test('every kind of request outlasts passing faults, also the first of a command', async (t) => {
   const busy = reply(503, '<Error><Code>SlowDown</Code></Error>');
-  const faults = [busy, busy, cut, busy, busy, reply(400, '<Error><Code>BadDigest</Code></Error>')];
+  const throttled = ['ThrottlingException', 'KMS.ThrottlingException'].map((code) =>
+    reply(400, `<Error><Code>${code}</Code></Error>`),
+  );
+  const faults = [busy, busy, cut, ...throttled, reply(400, '<Error><Code>BadDigest</Code></Error>')];
   const cutListing = reply(200, '<ListBucketResult><Contents><Key>a&amp;b/9</Key>');
   const requests: [(bucket: Bucket) => Promise<unknown>, Reply[], unknown][] = [
     [(bucket) => bucket.put('a', Buffer.of(1)), [...faults, reply(200)], undefined],

@@ -151,7 +151,7 @@ export function defaultCredentials(env: Environment, doubt?: IdentityDoubt): Cre
   const file = withHome('~/.aws/credentials', env);
   if (existsSync(file)) return fromFile(file, env, doubt);
   const places =
-    'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the variables of a role';
+    'give an access key id with its secret, or a credentials file, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or the variables of a role, or QUORATE_BACKUP_S3_AWS_SDK=true';
   throw invalidSetting(`S3 needs credentials: ${places}`);
 }
 

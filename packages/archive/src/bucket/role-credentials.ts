@@ -47,7 +47,9 @@ function webIdentity(env: Environment): Fetch | undefined {
   if (!role) throw invalidSetting('AWS_WEB_IDENTITY_TOKEN_FILE needs AWS_ROLE_ARN');
   const url = addressIn(env, 'AWS_ENDPOINT_URL_STS') ?? addressIn(env, 'AWS_ENDPOINT_URL');
   if (url === undefined)
-    throw invalidSetting('a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com');
+    throw invalidSetting(
+      'a web identity needs AWS_ENDPOINT_URL_STS, such as https://sts.eu-central-1.amazonaws.com, or QUORATE_BACKUP_S3_AWS_SDK=true',
+    );
   return async (ca) => {
     const form = new URLSearchParams({
       Action: 'AssumeRoleWithWebIdentity',
@@ -70,7 +72,7 @@ function container(env: Environment): Fetch | undefined {
   if (url === undefined) {
     if (!env['AWS_CONTAINER_CREDENTIALS_RELATIVE_URI']) return undefined;
     throw invalidSetting(
-      "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI names no host: set AWS_CONTAINER_CREDENTIALS_FULL_URI to the agent's address and that path",
+      "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI names no host: set AWS_CONTAINER_CREDENTIALS_FULL_URI to the agent's address and that path, or QUORATE_BACKUP_S3_AWS_SDK=true",
     );
   }
   const { AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE: file, AWS_CONTAINER_AUTHORIZATION_TOKEN: given } = env;
@@ -100,12 +102,12 @@ async function ask(
     });
   if (response.status === 200) return response.body?.toString() ?? '';
   const { kind, code = '' } = failureOf(response);
-  const isPassing = kind === 'unavailable' || code === 'Throttling' || code === 'IDPCommunicationError';
+  const isPassing = kind === 'unavailable' || code === 'IDPCommunicationError';
   throw new BucketError(isPassing ? 'unavailable' : 'denied', failed(`status ${response.status} ${code}`.trim()), true);
 }
 
 /** Renews from half of the lifetime on, in the background, so that a slow or failing service holds up no request before the expiry. */
-function renewing(fetch: () => Promise<Grant>, dateMs: () => number): CredentialSource {
+export function renewing(fetch: () => Promise<Grant>, dateMs: () => number): CredentialSource {
   let held: { readonly credentials: BucketCredentials; readonly expiresMs: number } | undefined;
   let dueMs = 0;
   let running: Promise<BucketCredentials> | undefined;

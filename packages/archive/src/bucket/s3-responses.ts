@@ -47,8 +47,9 @@ const ADVICE: Readonly<Record<string, string>> = {
   SignatureDoesNotMatch: 'check the secret access key and the region',
 };
 
-/** Codes of faults that pass, although their status blames the request. */
-const PASSING: readonly string[] = ['RequestTimeout', 'BadDigest', 'IncompleteBody', 'OperationAborted'];
+/** Codes of faults that pass, although their status blames the request. Throttling has many codes, such as KMS.ThrottlingException. */
+const PASSING =
+  /Throttl|^(?:SlowDown|TooManyRequests|RequestLimitExceeded|RequestTimeout|BadDigest|IncompleteBody|OperationAborted)/;
 
 export interface S3Failure {
   readonly kind: BucketErrorKind;
@@ -65,8 +66,7 @@ export function failureOf({ status, headers, body }: BucketResponse): S3Failure 
   let advice = code === undefined ? undefined : Object.hasOwn(ADVICE, code) && ADVICE[code];
   if (!advice && region !== undefined && status <= 400) advice = `the bucket is in the region ${region}`;
   if (!advice && (isMoved || (code === undefined && status < 500))) advice = 'check the endpoint and the region';
-  const isPassing =
-    (status >= 500 && status !== 501) || status === 408 || status === 429 || PASSING.includes(code ?? '');
+  const isPassing = (status >= 500 && status !== 501) || status === 408 || status === 429 || PASSING.test(code ?? '');
   const kind = isPassing ? 'unavailable' : status === 404 || isMoved ? 'no-bucket' : 'denied';
   return { kind, code, problem: `status ${status}${code ? ` ${code}` : ''}${advice ? `: ${advice}` : ''}` };
 }

@@ -12,6 +12,8 @@ export interface S3Settings {
   readonly secretAccessKey?: string | undefined;
   readonly sessionToken?: string | undefined;
   readonly credentialsFile?: string | undefined;
+  /** Whether Amazon's SDK finds the credentials. */
+  readonly awsSdk?: boolean | undefined;
   /** File with the certificate authorities of the endpoint, in place of the system's. */
   readonly caFile?: string | undefined;
   /** Amazon's variables from an env file. */

@@ -1,6 +1,6 @@
 /** Settings of continuous backup. */
 import type { BackupOptions } from '@quorate/replica';
-import { choice, duration, type Kind, text } from './kinds.js';
+import { boolean, choice, duration, type Kind, text } from './kinds.js';
 import { type Setting, setting } from './setting.js';
 
 export interface BackupConfig {
@@ -18,6 +18,7 @@ export interface BackupConfig {
   readonly backupS3SecretAccessKey: string | undefined;
   readonly backupS3SessionToken: string | undefined;
   readonly backupS3CredentialsFile: string | undefined;
+  readonly backupS3AwsSdk: boolean | undefined;
 }
 
 export interface AwsVariables {
@@ -91,6 +92,11 @@ export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNu
     file,
     'file with the access key, which is read again when it changes',
   ),
+  backupS3AwsSdk: setting(
+    'QUORATE_BACKUP_S3_AWS_SDK',
+    boolean,
+    "get the credentials as Amazon's tools do, also from an EC2 role; needs the package @aws-sdk/credential-provider-node",
+  ),
 };
 
 /** Maps the settings to the option `backup` of open(). Returns undefined without QUORATE_BACKUP_URL. */
@@ -108,6 +114,7 @@ export function backupOptions(config: Partial<BackupConfig> & AwsVariables): Bac
       secretAccessKey: config.backupS3SecretAccessKey,
       sessionToken: config.backupS3SessionToken,
       credentialsFile: config.backupS3CredentialsFile,
+      awsSdk: config.backupS3AwsSdk,
       variables: config.awsVariables,
     }),
   };

@@ -167,6 +167,9 @@ describe('the images', { skip: process.platform !== 'linux' && 'they are made on
     assert.equal(user, '65532:65532');
     const said = await chroot.run(`--userspec=${user}`, await unpack('quorate'), ...entrypoint, '--version');
     assert.match(said, /^\d+\.\d+\.\d+\n$/);
+    const load =
+      "require('/opt/quorate/dist/programs/import-optional.cjs')('@aws-sdk/credential-provider-node').then((sdk) => console.log(typeof sdk.defaultProvider))";
+    assert.equal(await chroot.run(inLayout('quorate', 'root'), '/usr/local/bin/node', '-e', load), 'function\n');
   });
 
   it("run the command of kubeadm's manifest, and pass its probes", async (t) => {

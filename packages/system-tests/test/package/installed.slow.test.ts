@@ -159,6 +159,15 @@ test('import and require() give the same classes, and each entry point also load
   }
 });
 
+test("Amazon's SDK is not installed, and the option that needs it names the package", async () => {
+  const at = path.join(folder, 'user');
+  // With the package, the script below would look for real credentials.
+  await assert.rejects(run(process.execPath, ['-e', "require.resolve('@aws-sdk/credential-provider-node')"], at));
+  const backup = { url: 's3://bucket/a', keyFile: 'none', s3: { endpoint: 'http://127.0.0.1:1', awsSdk: true } };
+  const script = `require('quorate').open(${JSON.stringify({ dir: 'with-sdk', backup })}).catch(({ message }) => console.log(message))`;
+  assert.match(await run(process.execPath, ['-e', script], at), /npm install @aws-sdk\/credential-provider-node/);
+});
+
 test('every entry point sends each loader that can require() an ES module to the ES module', () => {
   const { exports } = JSON.parse(readFileSync(path.join(ROOT, 'package.json'), 'utf8')) as {
     readonly exports: Readonly<Record<string, Partial<Record<string, Readonly<Record<string, string>>>>>>;
@@ -293,7 +302,8 @@ test('the package imports what it declares, and what is built into Node.js', () 
   const at = path.dirname(program('user', 'quorate'));
   const manifest = readFileSync(path.join(at, '..', '..', 'package.json'), 'utf8');
   const { dependencies, peerDependencies } = JSON.parse(manifest) as Readonly<Record<string, object>>;
-  const imported = new Set<string>();
+  // The backup imports this package by a computed name, which bundlers leave alone.
+  const imported = new Set(['@aws-sdk/credential-provider-node']);
   for (const file of readdirSync(at)) {
     const source = readFileSync(path.join(at, file), 'utf8');
     for (const [, name = ''] of source.matchAll(file.endsWith('.cjs') ? REQUIRES : IMPORTS)) {

@@ -33,6 +33,7 @@ const S3: Shape<BackupS3Options> = {
   secretAccessKey: word,
   sessionToken: word,
   credentialsFile: file,
+  awsSdk: checks.optional(checks.flag),
   variables: (_, value) => value as BackupS3Options['variables'],
 };
 

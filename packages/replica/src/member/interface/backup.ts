@@ -27,6 +27,8 @@ export interface BackupS3Options {
   readonly sessionToken?: string;
   /** File with the credentials, which is read again when it changes. */
   readonly credentialsFile?: string;
+  /** True to get the credentials from the package `@aws-sdk/credential-provider-node`, which also finds the role of an EC2 instance. */
+  readonly awsSdk?: boolean;
   /** Amazon's variables from a server's env file. @internal */
   readonly variables?: Readonly<Record<string, string>>;
 }

@@ -1,0 +1,53 @@
+/**
+ * Gets credentials from the default chain of Amazon's SDK, which is an optional package. That chain ends at the metadata address of an EC2
+ * instance, so it runs only if a setting asks for it.
+ */
+import type * as Sdk from '@aws-sdk/credential-provider-node';
+import { BucketError } from '../common/errors.js';
+import { type CredentialSource, checkedCredentials } from './credentials.js';
+import importOptional from './import-optional.cjs';
+import { renewing } from './role-credentials.js';
+import { type Environment, invalidSetting, type S3Settings } from './target.js';
+
+const PACKAGE = '@aws-sdk/credential-provider-node';
+const SETTING = 'QUORATE_BACKUP_S3_AWS_SDK (s3.awsSdk)';
+/** Time limit for the whole chain. The SDK itself would wait for ever for a `credential_process`. */
+const TIMEOUT_MS = 20_000;
+const REQUEST_LIMITS = { connectionTimeout: 5_000, socketTimeout: 5_000 };
+
+/** Loads the SDK. No source of credentials is asked before the first use. */
+export async function sdkCredentials(s3: S3Settings, env: Environment, region: string): Promise<CredentialSource> {
+  if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined)
+    throw invalidSetting(`give S3 either ${SETTING} or an access key or a credentials file, but only one of them`);
+  const { defaultProvider } = (await importOptional(PACKAGE).catch(({ code, message }: NodeJS.ErrnoException) => {
+    throw invalidSetting(
+      `${SETTING} needs a package that cannot be loaded (${code ?? message}): run \`npm install ${PACKAGE}\` where Quorate is installed`,
+    );
+  })) as typeof Sdk;
+  // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
+  for (const name of Object.keys(s3.variables ?? {})) if (env[name]) process.env[name] = env[name];
+  return renewing(async () => {
+    // Each renewal gets a new chain, because a chain makes later callers wait for its hanging request.
+    const chain = defaultProvider({
+      ignoreCache: true,
+      parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
+    });
+    const { accessKeyId, secretAccessKey, sessionToken, expiration } = await inTime(chain()).catch(explain);
+    const credentials = checkedCredentials("the result of Amazon's SDK", accessKeyId, secretAccessKey, sessionToken);
+    return { credentials, expiration: expiration?.toJSON() };
+  }, Date.now);
+}
+
+function inTime<T>(result: Promise<T>): Promise<T> {
+  return new Promise((resolve, reject) => {
+    const timer = setTimeout(() => reject(new Error('no response in time')), TIMEOUT_MS).unref();
+    void result.then(resolve, reject).finally(() => clearTimeout(timer));
+  });
+}
+
+/** A service's own message is left out, because it may quote a token. The SDK reports an agent's outage like a missing agent. */
+function explain({ name, message, $fault }: Error & { readonly $fault?: string }): never {
+  const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);
+  const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : name}`;
+  throw new BucketError(isDenied ? 'denied' : 'unavailable', problem, $fault !== undefined);
+}
