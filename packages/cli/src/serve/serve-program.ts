@@ -88,9 +88,9 @@ function settingOption(key: SettingKey): Option {
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
   if (key === 'settingsFile') return onlyOnce(option);
-  // The values of a repeated list add up. Any other flag keeps its last value.
+  // The values of a repeated list add up, but a later value narrows `*`. Any other flag keeps its last value.
   return option.argParser((text: string, earlier: unknown) => {
-    const addsUp = typeof earlier === 'string' && earlier !== '' && Array.isArray(kind.parse(text));
+    const addsUp = typeof earlier === 'string' && earlier !== '' && earlier !== '*' && Array.isArray(kind.parse(text));
     return addsUp ? [...new Set(`${earlier},${text}`.split(','))].join(',') : text;
   });
 }

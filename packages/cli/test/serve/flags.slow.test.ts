@@ -85,7 +85,7 @@ test("a variable's name is a flag for the same setting as the plain flag", (t) =
 
 test('a repeated list adds up, and any other repeated flag keeps its last value', (t) => {
   const lists =
-    '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
+    '--join a:1,b:1 --service-raft-join-addr b:1,c:1 --http-hosts * --http-hosts a --http-hosts b --http-origins http://a --http-origins http://b';
   const { stdout } = workplace(t).run(
     `serve --name x --name a --data-dir a --listen a:1 --peer-listen a:2 ${lists} --print-config`,
   );

@@ -34,7 +34,7 @@ const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;
 
 const keep: Kind<number> = {
   allowed: 'a duration such as 7d or 36h, from 1m to 3650d',
-  parse: keepRange.parse,
+  parse: (given) => keepRange.parse(given),
   format: (valueMs) => (valueMs % DAY_MS === 0 ? `${valueMs / DAY_MS}d` : keepRange.format(valueMs)),
 };
 

@@ -160,7 +160,10 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
 /** Drops the image's peer address unless another setting asks for a cluster, so that a member can run alone in the image too. */
 function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
   const { variable } = settings.raftAddress;
-  if (sources.env[variable] !== IMAGE_DEFAULTS[variable]) return sources;
+  const isImage = [variable, settings.raftStoreDir.variable].every(
+    (name) => sources.env[name] === IMAGE_DEFAULTS[name],
+  );
+  if (!isImage) return sources;
   const without = { ...sources, env: { ...sources.env, [variable]: undefined } };
   const keys = ['raftAddress', 'raftAdvertiseAddress', 'raftJoinAddresses', 'raftLeader', 'expect'] as const;
   return keys.some((key) => find(settings[key].name, sources.flags[key], without, file)) ? sources : without;
@@ -435,10 +438,9 @@ function findValue(
   const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
   if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
     // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The member of its env file must not start empty.
-    const isOnDisk = (found: Found): boolean => usedReading(key, found, earlier, sources) !== undefined;
-    const isMeant = given.readings[0] === IMAGE_DEFAULTS[setting.variable] || isOnDisk(given);
-    const keepsOlder = !isMeant && (isOnDisk(older) || readValue(setting, given).problem === 'invalid');
-    const [used, unused] = keepsOlder ? [older, given] : [given, older];
+    const isMeant =
+      given.readings[0] === IMAGE_DEFAULTS[setting.variable] || usedReading(key, given, earlier, sources) !== undefined;
+    const [used, unused] = isMeant ? [given, older] : [older, given];
     problems.warnings.push(`${used.variable} (${placeOf(used)}) overrides ${unused.variable} (${placeOf(unused)})`);
     return used;
   }
@@ -555,7 +557,7 @@ function derive(
   };
   const server = config.serverAddress === undefined ? undefined : parseAddress(config.serverAddress);
   if (server !== undefined && config.advertiseAddress === undefined && 'advertiseAddress' in values) {
-    const peerHost = reachableHost(config.raftAdvertiseAddress ?? config.raftAddress ?? '', server.host);
+    const peerHost = reachableHost(config, server.host);
     const advertised = isUnspecified(server) ? { host: peerHost ?? 'localhost', port: server.port } : server;
     fill('advertiseAddress', server.port === 0 ? '' : formatAddress(advertised), `from ${settings.serverAddress.name}`);
     if (advertised !== server && peerHost === undefined) {
@@ -585,7 +587,10 @@ function derive(
 }
 
 /** Returns the host of the peer address, if other machines can reach a listener at `wildcard` by that host. 0.0.0.0 takes only IPv4. */
-function reachableHost(peerAddress: string, wildcard: string): string | undefined {
+function reachableHost(config: Partial<Config>, wildcard: string): string | undefined {
+  const { raftAddress = '', raftAdvertiseAddress: peerAddress = raftAddress, raftJoinAddresses: joined = [] } = config;
+  // Members that join through loopback share a machine, and their certificates may name only localhost.
+  if (joined.length > 0 && joined.every(isLoopback)) return undefined;
   const peer = parseAddress(peerAddress);
   if (peer === undefined || isUnspecified(peer) || isLoopback(peerAddress)) return undefined;
   return wildcard === '0.0.0.0' && peer.host.includes(':') ? undefined : peer.host;

@@ -9,8 +9,9 @@ function shown(entry: ConfigEntry): string {
   return entry.secret ? MASK : entry.value;
 }
 
+const nameOf = (entry: ConfigEntry): string => entry.variable ?? entry.name;
+
 export function configTable(entries: readonly ConfigEntry[]): string {
-  const nameOf = (entry: ConfigEntry): string => entry.variable ?? entry.name;
   const originOf = ({ origin }: ConfigEntry): string => {
     const source = entries.find(({ name }) => origin === `from ${name}`);
     return source === undefined ? origin : `from ${nameOf(source)}`;

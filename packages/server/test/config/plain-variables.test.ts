@@ -57,10 +57,10 @@ test('the older name wins within one source, with a warning', () => {
   }
 });
 
-test('the priority of sources comes before the name', () => {
+test('the older name in an env file wins over the environment, but not over the settings file', () => {
   const { config, warnings } = accepted({ file: OLDER, env: { QUORATE_QUOTA: '6MB' } });
-  assert.equal(config.quotaBytes, 6e6);
-  assert.deepEqual(warnings, ['QUORATE_QUOTA (environment) overrides QUORATE_QUOTA_BYTES (.env line 10)']);
+  assert.equal(config.quotaBytes, 5e6);
+  assert.deepEqual(warnings, ['QUORATE_QUOTA_BYTES (.env line 10) overrides QUORATE_QUOTA (environment)']);
   const env = { ...OLDER, QUORATE_SETTINGS_FILE: 'live' };
   assert.equal(accepted({ env, live: 'QUORATE_QUOTA=7MB' }).config.quotaBytes, 7e6);
   assert.equal(accepted({ env, live: 'QUORATE_QUOTA=' }).config.quotaBytes, undefined);
@@ -92,6 +92,7 @@ test('a member runs alone in the image, unless its user has given a setting for 
     { flags: { ...ALONE, raftJoinAddresses: 'b:1' } },
     { env: { ...IMAGE, QUORATE_PEER_LISTEN: '0.0.0.0:2380' } },
     { env: { ...IMAGE, SERVICE_RAFT_ADDR: ':2380' } },
+    { env: { QUORATE_PEER_LISTEN: ':2380' } },
     { file: { QUORATE_PEER_LISTEN: ':2380' } },
   ])
     assert.equal(parseConfig(sourcesOf({ env: IMAGE, flags: ALONE, ...given })).ok, false, JSON.stringify(given));
@@ -103,6 +104,7 @@ test('a member that listens on every interface advertises the host of its peer a
     [{ serverAddress: ':1', raftAddress: ':2', raftAdvertiseAddress: 'a:2' }, 'a:1'],
     [{ serverAddress: ':1', raftAddress: '[fd00::1]:2' }, '[fd00::1]:1'],
     [{ serverAddress: '0.0.0.0:1', raftAddress: '[fd00::1]:2' }, 'localhost:1'],
+    [{ serverAddress: ':1', raftAddress: '10.0.0.1:2', raftJoinAddresses: 'localhost:3' }, 'localhost:1'],
     [{ serverAddress: ':1', raftAddress: '127.0.0.1:2' }, 'localhost:1'],
   ] as const) {
     const { config, warnings } = accepted({ flags: { ...ALONE, expect: '1', ...flags } });
