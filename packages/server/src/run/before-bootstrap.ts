@@ -32,22 +32,26 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);
     // This check follows the search for a caller: beside a running cluster, a restore would make a second one.
-    await refuseBesideRescue(config);
+    const advice = await rescueAdvice(config);
+    if (advice !== undefined) throw new Error(advice);
     if (runsAlone(config)) server.log.warn(NEW_STORE);
   };
 }
 
-/** A supervisor restarts a member that has lost its directory. A new store would then serve no keys, and ask for no login. */
-async function refuseBesideRescue({ raftStoreDir = '.' }: Config): Promise<void> {
-  const { dir, base } = path.parse(await realpath(raftStoreDir));
+/**
+ * Returns advice if a rescued backup lies beside the data directory. A supervisor restarts a member that has lost its directory, and a new
+ * store would then serve no keys, and ask for no login.
+ */
+export async function rescueAdvice({ raftStoreDir = '.' }: Config): Promise<string | undefined> {
+  const { dir, base } = path.parse(await realpath(raftStoreDir).catch(() => raftStoreDir));
   // The member's user need not have permission to list the parent directory.
-  const names = await readdir(dir).catch(() => []);
+  const names = await readdir(dir).catch((): string[] => []);
   const file = names.toSorted().findLast((name) => name.startsWith(`${base}.rescued-`) && name.endsWith('.db'));
-  if (file === undefined) return;
-  throw new Error(
+  if (file === undefined) return undefined;
+  return (
     `this member lost its data directory and saved the data in ${path.join(dir, file)}, so it creates no empty store. ` +
-      'To get the data back, follow the error that the member logged then, which ends with a `quorate snapshot restore` command ' +
-      '("A removed directory" in docs/operating/emergencies/member-differs.md). To start empty, delete that file',
+    'To get the data back, follow the error that the member logged then, which ends with a `quorate snapshot restore` command ' +
+    '("A removed directory" in docs/operating/emergencies/member-differs.md). To start empty, delete that file and restart the member'
   );
 }
 

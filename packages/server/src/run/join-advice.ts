@@ -38,5 +38,5 @@ export function joinAdvice(
   }
   if (found || findings.some((finding) => finding.kind === 'empty' && finding.isCandidate)) return undefined;
   if (expect === undefined) return 'to start a new cluster, give every member --bootstrap-expect';
-  return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} members`;
+  return `give every member the same --bootstrap-expect, and in --join the client addresses of ${expect} different members`;
 }

@@ -35,6 +35,8 @@ export interface JoinOptions {
   readonly onBootstrap?: (founders: readonly Cofounder[]) => void;
   /** Called when this member leaves the bootstrap to another candidate. */
   readonly onWithdrawal?: () => void;
+  /** Advice for a waiting member that replaces any advice about addresses. */
+  readonly advice?: string | undefined;
   /** Milliseconds to wait for unreachable members before creating a single-member cluster. */
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
@@ -104,7 +106,10 @@ export async function joinCluster(request: JoinRequest, options: JoinOptions): P
   // A timer writes the warning, because one round over several silent addresses takes longer than an operator waits.
   const reminder = setInterval(() => {
     const { answers, waitsFor } = progress;
-    options.log.warn({ reasons: reasonsOf(answers), advice: joinAdvice(request, options, answers) }, waitsFor);
+    options.log.warn(
+      { reasons: reasonsOf(answers), advice: options.advice ?? joinAdvice(request, options, answers) },
+      waitsFor,
+    );
   }, REMINDER_MS);
   return await askInRounds(request, options, progress).finally(() => clearInterval(reminder));
 }
@@ -155,7 +160,7 @@ async function askInRounds(
       deadlineMs = Math.max(deadlineMs, performance.now() + options.timeoutMs);
     const leftMs = deadlineMs - performance.now();
     if (leftMs <= 0) {
-      const advice = joinAdvice(request, options, answers);
+      const advice = options.advice ?? joinAdvice(request, options, answers);
       const cause = reasons.join('; ') || 'the join addresses lead only to this member';
       throw new JoinError(
         `could not join within SERVICE_RAFT_TIMEOUT: ${cause}${advice === undefined ? '' : `; ${advice}`}`,

@@ -172,9 +172,10 @@ test('with QUORATE_RESTORE, a member outwaits its timeout while another member m
   await assert.rejects(joinAfter(JSON.parse(NO_LEADER) as object, true), /could not join within/);
 });
 
+const candidate = (name: string): Server =>
+  createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
+
 test('[M9] no member bootstraps beside a candidate, and the candidate with the later name withdraws', async (t) => {
-  const candidate = (name: string): Server =>
-    createServer(responding(503, JSON.stringify({ ...NO_CLUSTER, name, instance: 'i3', isCandidate: true })));
   for (const [name, withdraws] of [
     ['a', true],
     ['one', false],

@@ -18,6 +18,8 @@ function manualsCommand(n: number): string {
   return command.replace('node1', `node${n}`).replaceAll('listen 10.0.0.1', `listen 10.0.0.${n}`);
 }
 
+const listeningOnName = (at: number): string => manualsCommand(at + 1).replaceAll('listen 10.0.0.', 'listen node');
+
 async function helpsCommands(): Promise<readonly string[]> {
   return (await quorate(['serve', '--help'])).out.match(/(?<=^ +)quorate serve --name .*/gm) ?? [];
 }
@@ -78,14 +80,13 @@ describe('the first day', { skip: WITHOUT_MACHINES, concurrency: 3 }, () => {
 
   it('repeats what it waits for, and forms a cluster with the flags that it advises', async (t) => {
     const machines = await Machines.create(t, NAMES);
-    const commandOf = (at: number): string => manualsCommand(at + 1).replaceAll('listen 10.0.0.', 'listen node');
-    const wrong = NAMES.map((_, at) => machines.start(at, commandOf(at)));
+    const wrong = NAMES.map((_, at) => machines.start(at, listeningOnName(at)));
     const repeats = /"bound":\["127\.0\.1\.1:2379"\](?:[^]*?"warn".*waiting for 3 members){2}/;
     await until(wrong, 'each warns twice', () => wrong.every(({ output }) => repeats.test(output)));
     for (const { pid } of wrong) process.kill(-pid);
     await until(wrong, 'all have stopped', () => wrong.every(({ exitCode }) => exitCode !== undefined));
     const members = wrong.map(({ output }, at) =>
-      machines.start(at, `${commandOf(at)} ${output.match(/(?<=hosts\): give )[^"]+/g)?.join(' ')}`),
+      machines.start(at, `${listeningOnName(at)} ${output.match(/(?<=hosts\): give )[^"]+/g)?.join(' ')}`),
     );
     await expectOneCluster(machines, members);
   });

@@ -125,7 +125,10 @@ export const MISTAKES: Readonly<Record<string, Mistake>> = {
     typed: all(set('bootstrap-expect', '4'), only(1, set('bootstrap-expect', '3'))),
     says: /the same --bootstrap-expect/,
   },
-  'all expect four members': { typed: set('bootstrap-expect', '4'), says: /the client addresses of 4 members/ },
+  'all expect four members': {
+    typed: set('bootstrap-expect', '4'),
+    says: /the client addresses of 4 different members/,
+  },
   'the third is not started': {
     typed: only(3, () => 'false'),
     says: /10\.0\.0\.3:2379: connection refused/,

@@ -101,6 +101,21 @@ for (const env of [{}, { SERVICE_RAFT_LEADER: 'false', QUORATE_EXPECT: '3' }]) {
     await bringAllBack(cluster);
     assert.equal((await quorate(['get', 'order', ...endpoints])).out.trim(), 'paid');
   });
+
+  test(`a member that was down during the cleanup bootstraps nothing beside the others' backups: ${JSON.stringify(env)}`, async (t) => {
+    const cluster = await startCluster({ size: 3, env });
+    t.after(() => cluster.stop());
+    const [first = assert.fail(), ...others] = cluster.members;
+    await first.kill('SIGKILL');
+    for (const { dataDirectory } of cluster.members) rmSync(dataDirectory, { recursive: true, maxRetries: 3 });
+    await Promise.all(others.map((member) => member.waitExit()));
+    for (const member of cluster.members) member.start();
+    for (const member of others) await member.waitLog(/creates no empty store/);
+    await cluster.waitFor(
+      async () => /WARN .*this member is starting/.test(first.logText(5)),
+      'the first member waits',
+    );
+  });
 }
 
 test('the command in the error of an embedded store restores keys and users, whatever the path', async (t) => {

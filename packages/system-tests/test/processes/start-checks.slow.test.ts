@@ -30,7 +30,10 @@ async function machine(t: TestContext, program: 'serve' | 'quorate-etcd') {
   async function run([file = '', ...words]: readonly string[]) {
     const child = spawn(file, words, { cwd });
     const ended = once(child, 'close');
-    const stop = () => Promise.all([child.kill('SIGKILL'), ended]);
+    const stop = () => {
+      child.kill('SIGKILL');
+      return ended;
+    };
     const seen = { text: '', hasEnded: false, ended, stop };
     stops.push(stop);
     child.on('close', () => (seen.hasEnded = true));

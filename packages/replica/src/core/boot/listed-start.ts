@@ -129,7 +129,7 @@ export function* meetListed(
     const restorer = { ...identity, memberId: self.id };
     if (hasBackup) return yield* founding.restoring.restore(restorer, members.map(recordOf), question.own);
   }
-  if (met === 'all-empty') yield { kind: 'before-bootstrap', isAlone: others.length === 0 };
+  yield { kind: 'before-bootstrap', isAlone: others.length === 0 };
   const founder = { ...identity, clusterId, memberId: self.id };
   return { identity: founder, batch: commonBootstrapBatch(members), peers: [], isListed: true };
 }

@@ -102,15 +102,8 @@ export function assemble(
     onForeign: auditedForeign(users.audit),
     onFault,
   });
-  const changing = new ServerSettings(config, {
-    log,
-    users,
-    traffic,
-    http,
-    limits,
-    quotaBytes: etcdOptions?.member.quotaBytes,
-    openAudit: (changed) => openAudit(changed, log),
-  });
+  const parts = { log, users, traffic, http, limits, quotaBytes: etcdOptions?.member.quotaBytes };
+  const changing = new ServerSettings(config, { ...parts, openAudit: (changed) => openAudit(changed, log) });
   return { api, http, etcd, page, metrics, changing, addresses, onFault };
 }
 

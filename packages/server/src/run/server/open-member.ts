@@ -6,7 +6,7 @@ import { type Address, formatAddress } from '../../config/address.js';
 import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';
 import type { LiveSettings } from '../../live/live-settings.js';
-import { beforeBootstrap } from '../before-bootstrap.js';
+import { beforeBootstrap, rescueAdvice } from '../before-bootstrap.js';
 import { writeBootstrapList } from '../bootstrap-list.js';
 import type { EtcdOptions } from '../etcd-options.js';
 import { joinCluster } from '../join.js';
@@ -93,15 +93,16 @@ export async function openMember(
   const { calls: security } = tls;
   const found = mayBootstrapAlone(config);
   const onBootstrap = (members: readonly Cofounder[]): void => writeBootstrapList(raftStoreDir, members);
-  const join = (request: JoinRequest): Promise<JoinResult | NewCluster> => {
+  const join = async (request: JoinRequest): Promise<JoinResult | NewCluster> => {
+    const advice = config.restore === 'never' ? await rescueAdvice(config) : undefined;
     // A former member does not report itself as empty, or the others would count it towards a new cluster.
     const announce = (isCandidate: boolean): void => {
-      if (request.formerId === undefined) api.enterNoCluster({ ...request, isCandidate });
+      if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
     };
     announce(found);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
-    const plan = { found, expect, onBootstrap, readBackup, onWithdrawal: () => announce(false) };
-    return joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
+    const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
+    return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
   };
   const options = { ...memberOptions(config), ...etcdOptions?.member } as Required<Pick<OpenOptions, GivenOption>>;
   const member = await modules.openMember({
