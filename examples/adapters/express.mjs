@@ -6,7 +6,8 @@ import { RateLimitStore } from 'quorate/express-rate-limit';
 import { SessionStore } from 'quorate/express-session';
 
 const store = await open({ dir: './data' });
-const secret = process.env.SESSION_SECRET ?? 'for development only';
+// Give all processes the same SESSION_SECRET, or each accepts only its own cookies.
+const secret = process.env.SESSION_SECRET || crypto.randomUUID();
 const app = express();
 
 app.use(rateLimit({ store: new RateLimitStore(store), limit: 2, windowMs: 60_000 }));

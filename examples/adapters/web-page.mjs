@@ -11,7 +11,7 @@ app.use((request, _response, next) => {
   request.user = { role: 'support' };
   next();
 });
-const authorize = ({ user }) => user.role === 'admin' || (user.role === 'support' && 'read-only');
+const authorize = ({ user }) => user?.role === 'admin' || (user?.role === 'support' && 'read-only');
 app.use('/admin/store', expressPage(member, { authorize }));
 
 const server = app.listen(0, 'localhost');

@@ -9,7 +9,8 @@ const app = express();
 app.post('/login', async (request, response) => {
   const id = randomUUID();
   await sessionOf(id).put({ user: 'ada' }, { ttlMs: 30 * 60_000 });
-  response.cookie('session', id, { httpOnly: true, sameSite: 'lax' }).send('welcome');
+  response.cookie('session', id, { httpOnly: true, sameSite: 'lax', secure: request.secure });
+  response.send('welcome');
 });
 app.get('/me', async (request, response) => {
   const [, id] = /(?:^|; )session=([\w-]+)/.exec(request.headers.cookie ?? '') ?? [];

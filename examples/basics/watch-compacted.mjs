@@ -1,17 +1,28 @@
 import { open, StoreError } from 'quorate';
 
 const store = await open({ dir: './data' });
-const { revision: seen } = await store.kv.put('jobs/1', 'new');
+
+/** Yields each change after the revision `seen`, or all current keys if changes were discarded. */
+async function* follow(prefix, seen) {
+  for (;;) {
+    try {
+      for await (const change of store.watch({ prefix, startRevision: seen + 1 })) yield { change };
+      return;
+    } catch (error) {
+      if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
+      const { keyValues, revision } = await store.kv.range({ prefix });
+      seen = revision;
+      yield { all: keyValues }; // replace your copy: a key that is missing here was deleted
+    }
+  }
+}
+
+const first = await store.kv.put('jobs/1', 'new');
 await store.kv.put('jobs/1', 'running');
 await store.kv.compact((await store.kv.put('jobs/1', 'done')).revision);
 
-try {
-  for await (const event of store.watch({ prefix: 'jobs/', startRevision: seen + 1 }))
-    console.log(event.type);
-} catch (error) {
-  if (!(error instanceof StoreError) || error.code !== 'compacted') throw error;
-  // Start again from this read, and watch from its revision + 1.
-  const { keyValues } = await store.kv.range({ prefix: 'jobs/' });
-  console.log(String(keyValues[0].value)); // => done
+for await (const { all } of follow('jobs/', first.revision)) {
+  console.log(all?.map(({ value }) => String(value))); // => [ 'done' ]
+  break;
 }
 await store.close();

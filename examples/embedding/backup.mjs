@@ -1,4 +1,4 @@
-import { createReadStream, createWriteStream } from 'node:fs';
+import { createReadStream, createWriteStream, renameSync } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { inspectSnapshot, open, restore } from 'quorate';
 
@@ -14,7 +14,10 @@ function* piecesOf(snapshot) {
 
 const original = await open({ dir: './data' });
 await original.kv.put('greeting', 'hello');
-await pipeline(piecesOf(original.door.snapshot()), createWriteStream('./data.backup'));
+// A backup contains secrets, and replaces the last one only when it is complete.
+const file = createWriteStream('./data.backup.new', { mode: 0o600, flush: true });
+await pipeline(piecesOf(original.door.snapshot()), file);
+renameSync('./data.backup.new', './data.backup');
 await original.close();
 
 console.log((await inspectSnapshot(createReadStream('./data.backup'))).keys); // => 1

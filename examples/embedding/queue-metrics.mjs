@@ -17,7 +17,11 @@ const age = new Gauge({
 /** Returns the body of your own /metrics. */
 async function metrics() {
   for (const queue of ['mail']) {
-    const counts = await store.queue(queue).counts();
+    // An outage of the store must not take the application's other metrics with it.
+    const counts = await store
+      .queue(queue)
+      .counts({ deadlineMs: 2_000 })
+      .catch(() => ({ ready: NaN, oldestReadyMs: NaN }));
     ready.set({ queue }, counts.ready);
     age.set({ queue }, (counts.oldestReadyMs ?? 0) / 1000);
   }

@@ -8,7 +8,9 @@ async function importAll(leadership) {
     console.log(leader?.name); // => process-1
     break;
   }
-  for (let page = 1; page <= 3 && !leadership.signal.aborted; page += 1) {
+  // A new leader continues after the last page of the one before.
+  const done = Number((await store.kv.get('import/page'))?.value ?? 0);
+  for (let page = done + 1; page <= 3 && !leadership.signal.aborted; page += 1) {
     await store.kv.put('import/page', String(page), { fence: leadership });
   }
 }

@@ -2,7 +2,7 @@ import express from 'express';
 import { open } from 'quorate';
 
 const store = await open({ dir: './data' });
-const app = express();
+const app = express(); // behind a proxy, set 'trust proxy', or all callers share one address
 
 app.use(async (request, response, next) => {
   const { allowed, retryAfterMs } = await store.rateLimit(`calls/${request.ip}`, {
