@@ -47,9 +47,11 @@ const EACH_ROWS: readonly MetricRow<QueueReading>[] = [
   [
     'quorate_queue_unattended_jobs',
     'gauge',
-    'Ready jobs in a queue without a worker.',
+    'Waiting jobs in a queue without a worker; 0 in a paused queue.',
+    // `waiting` is exact, whereas `ready` can be 0 beside many delayed groups.
     // Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker.
-    (reading) => samplesOf(reading, ({ ready, workers, running }) => (workers + running === 0 ? ready : 0)),
+    (reading) =>
+      samplesOf(reading, ({ waiting, paused, workers, running }) => (paused || workers + running > 0 ? 0 : waiting)),
     ['queue'],
   ],
   [

@@ -45,7 +45,7 @@ test('a queue without workers has its jobs by state, and its name stays text', a
     `quorate_queue_jobs{${label},state="waiting"} 3`,
     `quorate_queue_jobs{${label},state="delayed"} 1`,
     `quorate_queue_ready_jobs{${label}} 2`,
-    `quorate_queue_unattended_jobs{${label}} 2`,
+    `quorate_queue_unattended_jobs{${label}} 3`,
     'quorate_queues_omitted 0',
   );
   await queue.pause();
@@ -55,6 +55,14 @@ test('a queue without workers has its jobs by state, and its name stays text', a
     `quorate_queue_unattended_jobs{${label}} 0`,
     `quorate_queue_oldest_ready_seconds{${label}} 0`,
   );
+});
+
+test('many delayed groups hide no unattended job', async (t) => {
+  const { store, address } = await runPage(t);
+  const queue = store.queue('mail');
+  await queue.addMany(Array.from({ length: 1_000 }, (_, value) => ({ value, group: `g${value}`, delayMs: 3_600_000 })));
+  await queue.addMany(Array.from({ length: 200 }, (_, value) => ({ value, id: `z${value}` })));
+  await awaitLines(address, 'quorate_queue_unattended_jobs{queue="mail"} 200');
 });
 
 test('with users, only a caller who may monitor sees names, and every other gets the totals', async (t) => {
