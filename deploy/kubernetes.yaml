@@ -332,7 +332,7 @@ metadata:
   # The next `helm upgrade` reads these, to refuse a change that would cost the majority.
   annotations:
     quorate/members: "3"
-    quorate/pod-checksum: "69cbda2078acd07538f511be56fc41388df90ec1362752127ffcf2482778faf9"
+    quorate/pod-checksum: "2a98c0b94453fa18cc1c5a9113bb9846e9d1e7e182e7cc363dabd5c996c74b1e"
 spec:
   replicas: 3
   serviceName: quorate-headless
@@ -357,7 +357,7 @@ spec:
     spec:
       serviceAccountName: quorate
       automountServiceAccountToken: true
-      terminationGracePeriodSeconds: 60
+      terminationGracePeriodSeconds: 300
       securityContext:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch

@@ -166,8 +166,9 @@ scaleDown:
   # "" never removes them.
   removeAbsentAfter: 10m
 
-# Must be above SERVER_SHUTDOWN_TIMEOUT (5 s) and two seconds more, and leaves time to remove a member.
-terminationGracePeriodSeconds: 60
+# A stop usually ends within SERVER_SHUTDOWN_TIMEOUT (5 s). A scale-down first removes the member, and a member that has lost files
+# first writes all its data again.
+terminationGracePeriodSeconds: 300
 
 startupProbe:
   periodSeconds: 2
@@ -189,6 +190,7 @@ metrics:
     enabled: false
     interval: 30s
     # Further fields of the endpoint, such as scheme, tlsConfig and basicAuth. With users, the names of queues need a login.
+    # HTTPS needs tlsConfig.serverName: see "Monitoring" in docs/operating/kubernetes.md.
     endpoint: {}
     labels: {}
   prometheusRule:
