@@ -3,7 +3,7 @@ SHELL := /bin/bash
 TASK := node tools/tasks/main.mjs
 SERVE := node packages/server/dist/programs/quorate.js serve
 
-.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
+.PHONY: help cluster run1 run2 run3 run-test test test-all test-rest test-nodes test-windows test-guest test-kubelet test-alerts test-kubernetes clients check reference format build build-in-turn package image freeze simulate failover calls bench bench-etcd bench-jobs mutants clean
 
 help: ## show this list
 	@grep -hE '^[a-z0-9-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z0-9-]+):.*## /  make \1\t/' | expand -t 20
@@ -51,6 +51,10 @@ test-guest: package ## run the unit, the images and power cuts in an emulated De
 test-kubelet: package ## run the Helm chart on an emulated node; needs QEMU and root; PARTS='failures scaling password restore force upgrade'
 	@sh tools/install-test-tools.sh kubelet
 	@node packages/system-tests/dist/test/guest/kubelet/bin.js $(PARTS)
+
+test-alerts: build ## break two clusters under a real Prometheus and Alertmanager, and cure them by the manual; needs Linux
+	@sh tools/install-test-tools.sh prometheus
+	@node --test-reporter=spec packages/system-tests/dist/test/alerts/drill.js
 
 clients: build ## etcd's clients for Go, Java and Python with certificates and passwords; needs these languages
 	@node tools/dist/run-tests.js foreign/clients

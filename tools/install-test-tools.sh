@@ -1,11 +1,12 @@
 #!/bin/sh
 # Installs the programs that tests and benchmarks run into .tools/ of this checkout. Needs no root, and changes nothing else.
 #
-#     install-test-tools.sh               all that `make test-all` needs: Debian's programs and Chromium; helm, docker-compose, actionlint,
-#                                         SeaweedFS, shellcheck, Deno, Bun and Kubernetes (needs micromamba); hadolint (needs
+#     install-test-tools.sh               all that `make test-all` needs: Debian's programs, Chromium and Prometheus; helm, docker-compose,
+#                                         actionlint, SeaweedFS, shellcheck, Deno, Bun and Kubernetes (needs micromamba); hadolint (needs
 #                                         Python); and etcd 3.7 with its tools (needs Go)
 #     install-test-tools.sh debian        Debian's programs: etcd, etcdctl, nghttp, h2load and ip, unless they are on the PATH
 #     install-test-tools.sh chromium      Debian's programs, and Chromium with two fonts, unless it is on the PATH
+#     install-test-tools.sh prometheus    Debian's programs, Prometheus, promtool and Alertmanager, and helm (needs micromamba)
 #     install-test-tools.sh s3            Debian's programs, and SeaweedFS as an S3 server (needs micromamba)
 #     install-test-tools.sh benchmarks    Debian's programs, and an optimized etcd 3.7 in .tools/benchmarks (needs Go)
 #     install-test-tools.sh kubernetes    Debian's programs, kubeadm, kubectl and the control plane (needs micromamba), and etcd 3.7 (needs Go)
@@ -23,9 +24,9 @@ DOWNLOAD_TIMEOUT_SECONDS=30
 BUILD_TIMEOUT_SECONDS=600
 
 case "${1:-}" in
-'' | benchmarks | chromium | debian | kubelet | kubernetes | node | redis | s3) ;;
+'' | benchmarks | chromium | debian | kubelet | kubernetes | node | prometheus | redis | s3) ;;
 *)
-  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'debian', 'kubelet', 'kubernetes', 'node', 'redis', 's3' or nothing" >&2
+  echo "install-test-tools: unknown argument '$1'; give 'benchmarks', 'chromium', 'debian', 'kubelet', 'kubernetes', 'node', 'prometheus', 'redis', 's3' or nothing" >&2
   exit 2
   ;;
 esac
@@ -117,6 +118,21 @@ export LD_LIBRARY_PATH="\$root/usr/\$libraries:\$root/usr/\$libraries/pulseaudio
 FONTCONFIG_FILE=\$root/fonts.conf exec "\$root/usr/lib/chromium/chromium" "\$@"
 EOF
   chmod +x "$scratch/chromium" && mv "$scratch/chromium" "$tools/bin/"
+}
+
+debian_prometheus() {
+  prepare_apt prometheus || return
+  private_apt apt-get download prometheus prometheus-alertmanager || return
+  # Newer releases have promtool in a package of its own.
+  private_apt apt-get download promtool || true
+  for package in ./*.deb; do dpkg -x "$package" "$tools/prometheus" || return; done
+  # Debian's Alertmanager reads its templates from /usr/share, so it gets a mount namespace with the unpacked ones there.
+  cat >"$tools/bin/alertmanager" <<'EOF'
+#!/bin/sh
+exec unshare -rm sh -c 'mount --bind "$0/share" /usr/share && exec "$0/bin/prometheus-alertmanager" "$@"' "${0%/*}/../prometheus/usr" "$@"
+EOF
+  chmod +x "$tools/bin/alertmanager" || return
+  for name in prometheus promtool; do ln -sf "../prometheus/usr/bin/$name" "$tools/bin/" || return; done
 }
 
 # conda_environment FOLDER PACKAGE...: micromamba writes its cache and a list of environments to the home directory, so it gets a
@@ -229,6 +245,10 @@ chromium | '') has chromium || [ -x "$tools/bin/chromium" ] || attempt Chromium 
 esac
 
 case "${1:-}" in
+prometheus | '') [ -x "$tools/bin/promtool" ] || attempt Prometheus apt-get debian_prometheus ;;
+esac
+
+case "${1:-}" in
 kubelet | kubernetes | '')
   [ -x "$tools/bin/kube-apiserver" ] || attempt Kubernetes micromamba kubernetes
   has_new_etcd etcd-3.7 || attempt "etcd $ETCD_VERSION" go etcd_for_tests
@@ -240,6 +260,8 @@ if [ "${1:-}" = benchmarks ]; then
 elif [ "${1:-}" = kubelet ]; then
   [ -x "$tools/bin/helm" ] || attempt helm micromamba linters
   [ -x "$tools/coredns/bin/coredns" ] || attempt CoreDNS micromamba coredns
+elif [ "${1:-}" = prometheus ]; then
+  [ -x "$tools/bin/helm" ] || attempt helm micromamba linters
 elif [ "${1:-}" = redis ]; then
   [ -x "$tools/redis/bin/redis-server" ] || attempt Redis micromamba redis_server
   [ -d "$tools/redis-libraries/node_modules/bullmq" ] || attempt "libraries for Redis" npm redis_libraries

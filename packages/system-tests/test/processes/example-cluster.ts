@@ -133,6 +133,11 @@ export class ExampleCluster {
       await this.run(`kill -9 $(cat ${name}.pid); wait $(cat ${name}.pid); rm -r ${name}`, { mayFail: true });
   }
 
+  /** The client addresses of the three members. */
+  get endpoints(): readonly string[] {
+    return NAMES.map((_, at) => this.#endpoint(at));
+  }
+
   logOf(name: string): string {
     const file = path.join(this.folder, `${name}.log`);
     return existsSync(file) ? readFileSync(file, 'utf8') : '';

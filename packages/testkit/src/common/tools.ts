@@ -25,6 +25,8 @@ const INSTALLERS: Readonly<Record<string, string>> = {
   ip: 'apt-get',
   'kube-apiserver': 'micromamba',
   nghttp: 'apt-get',
+  prometheus: 'apt-get',
+  promtool: 'apt-get',
   shellcheck: 'micromamba',
   weed: 'micromamba',
 };

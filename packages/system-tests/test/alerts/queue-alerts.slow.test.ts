@@ -1,20 +1,16 @@
 /**
- * Runs the alerts of queues in a real Prometheus, which must be on the PATH. It scrapes three members with a login, and one without. The
+ * Runs the alerts of queues in a real Prometheus. It scrapes three members with a login, and one without. The
  * rules' minutes become seconds, unless REAL_MINUTES=true.
  */
 import assert from 'node:assert/strict';
-import { spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
-import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { JobError } from '@quorate/api';
 import { connect } from '@quorate/client';
-import { EtcdServers, freePorts, httpCall, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { EtcdServers, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
 import { skipWithout } from '@quorate/testkit/common/tools';
+import { type Query, startPrometheus } from './prometheus.js';
+import { RULES } from './shipped.js';
 
-const RULES = new URL('../../../../../deploy/helm/quorate/files/alerts.yaml', import.meta.url);
 const IS_REAL = process.env['REAL_MINUTES'] === 'true';
 const WAIT = { timeoutMs: 600_000 };
 const password = 'a good password';
@@ -23,47 +19,20 @@ function postpone(): never {
   throw new JobError('HTTP 429', { postponeMs: 3_600_000 });
 }
 
-/** Returns the labels of a query's results. */
-type Query = (expression: string) => Promise<readonly Readonly<Record<string, string>>[]>;
-
-async function startPrometheus(t: TestContext, targets: readonly string[]): Promise<Query> {
-  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-prometheus-'));
-  const rules = readFileSync(RULES, 'utf8');
-  writeFileSync(
-    path.join(folder, 'alerts.yaml'),
-    IS_REAL
-      ? rules
-      : rules.replaceAll('for: 5m', 'for: 2s').replace('> 15 * 60', '> 3').replace('}[2m])) > 0', '}[6s])) > 0'),
-  );
+function monitor(t: TestContext, targets: readonly string[]): Promise<Query> {
+  const rules = IS_REAL
+    ? RULES
+    : RULES.replaceAll('for: 5m', 'for: 2s').replace('> 15 * 60', '> 3').replace('}[2m])) > 0', '}[6s])) > 0');
   const login = { username: 'prometheus', password };
   const anonymous = { targets: targets.slice(0, 1), labels: { job: 'quorate', instance: 'anonymous' } };
   const config = {
     global: { scrape_interval: '2s', evaluation_interval: '1s' },
-    rule_files: ['alerts.yaml'],
     scrape_configs: [
       { job_name: 'quorate', basic_auth: login, static_configs: [{ targets }] },
       { job_name: 'anonymous', static_configs: [anonymous] },
     ],
   };
-  writeFileSync(path.join(folder, 'prometheus.yml'), JSON.stringify(config));
-  const address = `127.0.0.1:${(await freePorts(1))[0]}`;
-  const child = spawn('prometheus', [`--web.listen-address=${address}`], { cwd: folder, stdio: 'ignore' });
-  const ended = once(child, 'exit');
-  t.after(async () => {
-    child.kill();
-    await ended;
-    rmSync(folder, { recursive: true, force: true });
-  });
-  return async (expression) => {
-    assert.equal(child.exitCode, null, 'Prometheus has refused the rules');
-    const result = await httpCall({
-      address,
-      method: 'GET',
-      path: `/api/v1/query?query=${encodeURIComponent(expression)}`,
-    });
-    if (result.kind !== 'answer' || result.status !== 200) return [];
-    return JSON.parse(result.body).data.result.map(({ metric }: { readonly metric: object }) => metric);
-  };
+  return startPrometheus(t, config, [rules]);
 }
 
 test('no alert fires for a postponed group or a pause, but one does without workers', {
@@ -93,7 +62,7 @@ test('no alert fires for a postponed group or a pause, but one does without work
   const working = queue.work(postpone, { signal: stopping.signal, onFailure: () => {} });
   await waitUntil(async () => (await queue.counts()).delayed === 1, 'the first job is postponed');
 
-  const query = await startPrometheus(
+  const query = await monitor(
     t,
     endpoints.map((endpoint) => endpoint.replace('http://', '')),
   );
@@ -111,7 +80,7 @@ test('no alert fires for a postponed group or a pause, but one does without work
   for (const name of IS_REAL ? ['HasNoWorker'] : ['HasNoWorker', 'Behind']) {
     const firing = (): ReturnType<Query> => query(`ALERTS{alertname="QuorateQueue${name}",alertstate="firing"}`);
     await waitUntil(async () => (await firing()).length >= 2, `QuorateQueue${name} fires`, WAIT);
-    const labels = (await firing()).map(({ queue: label = '' }) => label);
+    const labels = (await firing()).map(({ metric }) => metric['queue'] ?? '');
     assert.deepEqual(labels.toSorted(), ['', 'webhooks']);
   }
 });
