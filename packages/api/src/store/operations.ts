@@ -115,6 +115,7 @@ export interface IncrementSettings extends UpdateSettings {
 
 const anyNumber = checks.integer(Number.MIN_SAFE_INTEGER);
 export const INCREMENT_SETTINGS: Table<IncrementSettings> = { ...UPDATE, min: anyNumber, max: anyNumber };
+const INCREMENT_BY: Table<IncrementSettings & { readonly by?: number }> = { ...INCREMENT_SETTINGS, by: anyNumber };
 
 /** A JSON Merge Patch, as an object or as JSON text. Properties set to null are removed. */
 export type JsonPatch = object | string;
@@ -148,8 +149,11 @@ export interface Operations {
   readonly range: <Given extends Selecting<Given, RangeSettings>>(settings?: Given) => Operation;
   /** Writes a value. */
   readonly put: <Given extends PutSettings>(key: Bytes, value: Bytes, settings?: Given & Putting<Given>) => Operation;
-  /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. */
-  readonly increment: (key: Bytes, by?: number, settings?: IncrementSettings) => Operation;
+  /** Adds `by`, default 1, to a number that is stored as text. A missing key counts as 0. `by` may be one of the settings, as in `kv.increment()`. */
+  readonly increment: {
+    (key: Bytes, settings: IncrementSettings & { readonly by?: number }): Operation;
+    (key: Bytes, by?: number, settings?: IncrementSettings): Operation;
+  };
   /** Adds bytes at the end of the value. A missing key counts as empty. */
   readonly append: (key: Bytes, value: Bytes, settings?: UpdateSettings) => Operation;
   /** Applies a JSON Merge Patch (RFC 7396) to the value. A missing key counts as {}. */
@@ -175,8 +179,11 @@ export const op: Operations = {
   },
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
-  increment: (one, amount, given) => {
-    const settings = checks.optionsOf('increment', given, INCREMENT_SETTINGS);
+  increment: (one: Bytes, second?: number | IncrementSettings, third?: IncrementSettings) => {
+    const { by: amount, ...settings } =
+      isRecord(second) && third === undefined
+        ? checks.optionsOf('increment', second, INCREMENT_BY)
+        : { ...checks.optionsOf('increment', third, INCREMENT_SETTINGS), by: second };
     const by = amountFor(checks.optional(anyNumber)('by', amount), settings);
     return within(rangeFor(by, settings), updateOf('INCREMENT', one, String(by), settings));
   },
@@ -190,6 +197,11 @@ export const op: Operations = {
   },
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
 };
+
+/** A promise that was not awaited, or a value's bytes, must fail as an amount, and not pass as empty settings that add 1. */
+function isRecord(value: unknown): value is object {
+  return Object.prototype.toString.call(value) === '[object Object]';
+}
 
 /** Builds a put operation from already validated arguments. */
 export function putOf(

@@ -190,6 +190,7 @@ export class Attempt<Type> {
     try {
       const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
       if (job.group !== undefined) Object.assign(given, { group: job.group });
+      if (job.addedAt !== undefined) Object.assign(given, { addedAt: job.addedAt });
       const result = await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
       // An arrow function without braces returns what completion.do() does, which is no result.
       return { effects: completion, result: result === completion ? undefined : result };

@@ -91,6 +91,11 @@ export interface Job<Type> {
   readonly attempt: number;
   /** The job's group, if it has one. */
   readonly group?: string;
+  /**
+   * Time of `add()` or `prepare()` by the producer's clock, in milliseconds since 1970. Retries keep that time. A job from an old release
+   * may lack it, and so may a retried job at the size limit.
+   */
+  readonly addedAt?: number;
   /** Key of this worker's claim on the job. */
   readonly key: string;
   /** Revision at which the job was claimed. Increases with each attempt, so it can serve as a fencing token. */
