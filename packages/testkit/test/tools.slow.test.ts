@@ -46,7 +46,7 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
   test('without a network, the installer reports what is missing and succeeds', (t) => {
     // The first two arguments name the private configuration.
     const { run, checkout, home } = machine(t, { 'apt-get': 'echo "$3"; exit 100', 'apt-cache': 'exit 100' });
-    const message = 'install-test-tools: no etcd etcdctl nghttp h2load, see .tools/logs/debian.log\n';
+    const message = 'install-test-tools: no etcd etcdctl nghttp h2load ip, see .tools/logs/debian.log\n';
     assert.deepEqual(run(['sh', INSTALLER, 'debian']), [0, message]);
     assert.equal(readFileSync(path.join(checkout, '.tools/logs/debian.log'), 'utf8'), 'update\ndownload\n');
     assert.deepEqual(readdirSync(home), []);
@@ -56,7 +56,7 @@ describe('the tools of the tests', { skip: process.platform !== 'linux' && 'the 
     const { run } = machine(t, { etcd: '', etcdctl: '', nghttp: '' });
     assert.deepEqual(run(['sh', INSTALLER, 'debian']), [
       0,
-      'install-test-tools: no h2load, because apt-get is not on the PATH\n',
+      'install-test-tools: no h2load ip, because apt-get is not on the PATH\n',
     ]);
   });
 
