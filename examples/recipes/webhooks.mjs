@@ -1,59 +1,94 @@
+import { createHash, randomUUID } from 'node:crypto';
 import { JobError, open } from 'quorate';
 
-/** @typedef {{ tenant: string, url: string, event: string, addedAt: number }} Webhook */
-
 const RUNNING_PER_TENANT = 4;
+const ATTEMPTS = 30;
+const HOUR_MS = 3_600_000;
+const GONE = new JobError('HTTP 410', { retry: false });
+
+const hash = (...parts) => createHash('sha256').update(JSON.stringify(parts)).digest('hex');
+
+function pauseMsOf(retryAfter) {
+  const ms = /^\d+$/.test(retryAfter) ? retryAfter * 1_000 : Date.parse(retryAfter) - Date.now();
+  return Number.isNaN(ms) ? 60_000 : Math.min(Math.max(ms, 1_000), HOUR_MS);
+}
+
+async function httpPost(url, event, signal, id) {
+  const { ok, status, headers, body } = await fetch(url, {
+    method: 'POST',
+    headers: { 'content-type': 'application/json', 'webhook-id': id },
+    body: JSON.stringify(event),
+    redirect: 'manual',
+    signal,
+  });
+  await body?.cancel();
+  if (status === 410) throw GONE;
+  if (status === 429)
+    throw new JobError('HTTP 429', { postponeMs: pauseMsOf(headers.get('retry-after')) });
+  if (!ok) throw new JobError(`HTTP ${status}`, { retry: ![400, 413, 422].includes(status) });
+}
 
 /** @param {import('quorate').AnyStore} store */
 export function webhooksOf(store) {
-  /** @type {import('quorate').Queue<Webhook>} */
   const queue = store.queue('webhooks', {
     timeoutMs: 10_000,
-    attempts: 10,
-    retryAfterMaxMs: 3_600_000,
+    attempts: ATTEMPTS,
+    retryAfterMaxMs: HOUR_MS,
+    keepFailedMs: 7 * 24 * HOUR_MS,
   });
-  const running = new Map(); // for each tenant, the number of its jobs that run in this process
+  const loads = new Map(); // the tenants that have jobs running in this process
 
-  function send(tenant, url, event) {
-    return queue.add(
-      { tenant, url, event, addedAt: store.clock.dateMs() },
-      { group: `${tenant} ${url}` },
-    );
+  /** @param {string} eventId */
+  function send(tenant, url, event, eventId = randomUUID()) {
+    const group = hash(tenant, url); // a URL may be too long for a group
+    return queue.add({ tenant, url, event }, { group, id: hash(group, eventId) });
   }
 
-  function deliver(post) {
-    return queue.work(
-      async ({ value: { tenant, url, event, addedAt } }, { signal }) => {
-        const count = running.get(tenant) ?? 0;
-        if (count >= RUNNING_PER_TENANT) {
-          // The job waits about as long as it has waited so far, so its pauses double.
-          const pauseMs = Math.min(Math.max(store.clock.dateMs() - addedAt, 1_000), 300_000);
-          throw new JobError(`${tenant} is at its limit`, {
-            postponeMs: Math.round(pauseMs * (0.5 + store.random())),
-          });
-        }
-        running.set(tenant, count + 1);
-        try {
-          await post(url, event, signal);
-        } finally {
-          running.set(tenant, running.get(tenant) - 1);
-        }
-      },
-      { parallel: 32 },
-    );
+  async function withinCap(tenant, work) {
+    const load = loads.get(tenant) ?? { running: 0 };
+    if (load.running >= RUNNING_PER_TENANT) {
+      // The pause is short while the tenant's jobs keep starting, and grows while they hang.
+      const pauseMs = Math.min(1_000 + 2 * (store.clock.nowMs() - load.lastStartMs), 20_000);
+      const postponeMs = Math.round(pauseMs * (0.5 + store.random()));
+      throw new JobError(`${tenant} is at its cap`, { postponeMs });
+    }
+    load.running += 1;
+    load.lastStartMs = store.clock.nowMs();
+    loads.set(tenant, load);
+    await work().finally(() => {
+      load.running -= 1;
+      if (load.running === 0) loads.delete(tenant);
+    });
   }
 
-  return { queue, send, deliver };
+  function deliver(post = httpPost) {
+    const handle = (job, { signal }) =>
+      withinCap(job.value.tenant, async () => {
+        if (await store.kv.get(`webhooks/disabled/${job.group}`, { signal }))
+          throw new JobError('the endpoint is disabled', { retry: false });
+        await post(job.value.url, job.value.event, signal, job.id);
+      });
+    return queue.work(handle, { parallel: 32, onFailure: disableIfGone });
+  }
+
+  async function disableIfGone(error, job) {
+    if (error === GONE || job.attempt >= ATTEMPTS)
+      await store.kv.put(`webhooks/disabled/${job.group}`, job.value.url);
+  }
+
+  async function redeliver(tenant, url) {
+    const group = hash(tenant, url);
+    await store.kv.delete(`webhooks/disabled/${group}`);
+    for (const { id } of await queue.failed({ group })) await queue.retry(id);
+  }
+
+  return { queue, send, deliver, redeliver };
 }
 
 const store = await open({ dir: './data' });
 const webhooks = webhooksOf(store);
-const posted = [];
-const working = webhooks.deliver(async (url, event) => posted.push(event));
+const working = webhooks.deliver(async (url, event) => console.log(event)); // => order.paid
 
-await webhooks.send('acme', 'https://acme.example/hooks', 'order.created');
 const { id } = await webhooks.send('acme', 'https://acme.example/hooks', 'order.paid');
-
 await webhooks.queue.finished(id);
-console.log(posted.join(', ')); // => order.created, order.paid
 await Promise.all([store.close(), working]);

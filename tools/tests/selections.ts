@@ -56,6 +56,7 @@ export const ALONE = [
   '/other-systems.',
   '/hung-disk.',
   '/stale-names.',
+  'examples/webhooks.',
   'test/member/process.',
   '/deploy/',
   // These files shorten the pages of every worker in their process.

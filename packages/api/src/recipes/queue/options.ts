@@ -55,7 +55,7 @@ export interface JobSettings {
   readonly delayMs?: number;
   /** An integer from -1,000,000 to 1,000,000. Jobs with a higher priority start first. Default: 0. */
   readonly priority?: number;
-  /** The jobs of one group run one at a time, in the order in which they were added. Default: no group. */
+  /** The jobs of one group run one at a time, in the order in which they were added. At most 256 characters. Default: no group. */
   readonly group?: string;
   /** Maximum attempts for this job. Default: the `attempts` of the worker's queue. */
   readonly attempts?: number;
