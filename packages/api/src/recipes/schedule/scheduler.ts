@@ -15,6 +15,7 @@ import { deadlineOf } from '../deadline.js';
 import { follow } from '../follow.js';
 import { persist, tell, warn } from '../retry.js';
 import { type Miss, Misses } from './misses.js';
+import { checkSchedule } from './mistakes.js';
 import { type Run, SCHEDULE, type ScheduleOptions } from './options.js';
 import { SchedulePlan } from './plan.js';
 import { show } from './presence.js';
@@ -50,6 +51,7 @@ export async function schedule(
   if (deadlineMs !== undefined) await reach(store, name, deadlineMs, signal);
   const interrupted = linked(signal, store.closing);
   const stopping = linked(interrupted.signal, store.draining);
+  checkSchedule(store, { name, pattern, timeZone }, stopping.signal);
   const signals = { stopping: stopping.signal, interrupted: interrupted.signal };
   const onError = (error: unknown): void => void tell(`onError of the schedule ${name}`, () => hook(error));
   const scheduler = new Scheduler(
