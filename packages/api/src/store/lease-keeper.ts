@@ -20,6 +20,8 @@ const REPEATS_PER_TTL = 20;
  * leader.
  */
 const COUNTED = 0.99;
+/** Milliseconds between two checks for leases that have expired in a sleep of the machine. */
+const SLEEP_CHECK_MS = 1_000;
 
 /** The reasons for which a lease is lost, with their messages. */
 const LOSSES = {
@@ -67,6 +69,7 @@ export class LeaseKeeper implements LeaseBackend {
   /** A time before which no lease expires. */
   #firstEndMs = Infinity;
   #isClosed = false;
+  #stopSleepTimer: (() => void) | undefined;
 
   constructor(clock: Clock, calls: LeaseCalls) {
     const { isElsewhere } = calls;
@@ -152,6 +155,7 @@ export class LeaseKeeper implements LeaseBackend {
     this.#kept.set(id, lease);
     this.#firstEndMs = Math.min(this.#firstEndMs, lease.endsMs);
     this.#watchTime(lease);
+    this.#watchSleep();
     return lease;
   }
 
@@ -213,6 +217,17 @@ export class LeaseKeeper implements LeaseBackend {
     lease.stopEndTimer = this.#clock.after(Math.max(0, lease.endsMs - this.#clock.nowMs()), check, true);
   }
 
+  /** Timers stand still while Linux sleeps, so a lease's own timers may fire long after the machine wakes. */
+  #watchSleep(): void {
+    if (this.#calls.isElsewhere === undefined || this.#kept.size === 0) return;
+    const check = (): void => {
+      this.#stopSleepTimer = undefined;
+      this.endExpired();
+      this.#watchSleep();
+    };
+    this.#stopSleepTimer ??= this.#clock.after(SLEEP_CHECK_MS, check, true);
+  }
+
   #checkTime(lease: Kept): void {
     if (this.#clock.nowMs() >= lease.endsMs) this.#lose(lease, 'expired');
   }
@@ -221,6 +236,10 @@ export class LeaseKeeper implements LeaseBackend {
     if (lease === undefined || !this.#has(lease)) return;
     this.#kept.delete(lease.id);
     lease.stopEndTimer?.();
+    if (this.#kept.size === 0) {
+      this.#stopSleepTimer?.();
+      this.#stopSleepTimer = undefined;
+    }
     this.#stopRenewing(lease);
   }
 

@@ -82,3 +82,46 @@ test('a jump of the date ends a lease only if the uptime is unknown', {
   await sleep(1_100);
   assert.deepEqual([unknown.signal.aborted, known.signal.aborted], [true, false]);
 });
+
+for (const [event, isElsewhere, uptimeSeconds, timerCount, abortCount] of [
+  ['a sleep', () => true, 3_600, 1, 3],
+  ['a jump of the date', () => true, 0, 1, 0],
+  ['a pause of the virtual clock', undefined, 3_600, 0, 0],
+] as const) {
+  test(`${event} fires ${abortCount} abort events by ${timerCount} idle timers`, {
+    skip: !process.getBuiltinModule,
+  }, async (t) => {
+    /** The pending timers of a second or less. */
+    const timers = new Set<() => void>();
+    const after = (delayMs: number, callback: () => void, isIdle?: boolean) => {
+      assert.equal(isIdle, true);
+      if (delayMs <= 1_000) timers.add(callback);
+      return () => void timers.delete(callback);
+    };
+    const uptime = t.mock.method(os, 'uptime', () => 0);
+    const calls = Object.assign(Object.create(testStore().leases), {
+      grant: (ttlSeconds: number, id: bigint) => Promise.resolve({ id, ttlSeconds }),
+      revoke: () => Promise.resolve(),
+      isElsewhere,
+    });
+    const keeper = new LeaseKeeper({ nowMs: () => 0, dateMs: Date.now, after }, calls);
+    const ids = [1n, 2n, 3n];
+    let aborts = 0;
+    for (const id of ids)
+      (await keeper.grant(1.05, { id, keepAlive: false })).signal.addEventListener('abort', () => (aborts += 1));
+    const fire = (): void => {
+      assert.equal(timers.size, timerCount);
+      const [callback] = timers;
+      timers.clear();
+      callback?.();
+    };
+    fire();
+    uptime.mock.mockImplementation(() => uptimeSeconds);
+    // The keeper reads the real date, which no mock reaches.
+    if (timerCount > 0) await sleep(1_100);
+    fire();
+    assert.equal(aborts, abortCount);
+    for (const id of ids) await keeper.revoke(id, {});
+    assert.equal(timers.size, 0);
+  });
+}
