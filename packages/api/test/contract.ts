@@ -72,6 +72,14 @@ export function testContract(kind: StoreKind): void {
       }
     });
 
+    test('an empty transaction returns a revision that includes every acknowledged write', async () => {
+      for (const writer of [store, opened.root, store, opened.root]) {
+        const written = await writer.kv.put('app/condition', '');
+        const { revision, succeeded, results } = await store.txn().commit();
+        assert.deepEqual([revision >= written.revision, succeeded, results], [true, true, []]);
+      }
+    });
+
     test('short work that reads the key of its lock keeps the lock', async () => {
       for (let round = 0; round < 5; round += 1)
         assert.match(await store.lock('app/short', ({ key }) => key), /^app\/short\//);

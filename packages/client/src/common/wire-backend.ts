@@ -120,11 +120,12 @@ export class WireBackend implements Backend {
   }
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
-    const key = hasOperations(request) ? undefined : request.compare?.[0]?.key;
-    if (key === undefined) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
-    // A member would check bare conditions against its own state, which may lag. One linearizable range makes it ask for a quorum.
-    const withRange = { ...request, failure: [{ requestRange: { key, countOnly: true } }] };
-    return { ...txnResultOf(await this.#wire.call(KV.Txn, withRange, options)), results: [] };
+    if (hasOperations(request)) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
+    // A member would respond from its own state, which may lag. One linearizable range makes it ask for a quorum. Without a condition,
+    // no key is known that the user may read. A nested transaction needs no permission, and goes through the log.
+    const key = request.compare?.[0]?.key;
+    const failure = [key === undefined ? { requestTxn: {} } : { requestRange: { key, countOnly: true } }];
+    return { ...txnResultOf(await this.#wire.call(KV.Txn, { ...request, failure }, options)), results: [] };
   }
 
   put(key: Bytes, value: Bytes, options: PlainPutOptions): Promise<PutResult> | undefined {
