@@ -110,3 +110,40 @@ test('wrong jobs and errors are refused before anything is written', async () =>
   assert.deepEqual([await queue.addMany([]), (await queue.counts()).waiting], [[], 0]);
   await store.close();
 });
+
+test('a job keeps its addedAt through a delay, a postponement, a failure and retry()', async () => {
+  const store = testStore();
+  const queue = store.queue('q', { attempts: 2, retryAfterMs: 100 });
+  const addedAt = store.clock.dateMs();
+  await queue.add('', { id: 'a', delayMs: 500 });
+  const seen: unknown[] = [];
+  void queue.work(async (job) => {
+    await store.kv.put('fenced', '', { fence: job });
+    seen.push(job.addedAt);
+    if (seen.length < 4) throw new JobError('later', seen.length === 1 ? { postponeMs: 100 } : {});
+  });
+  await store.clock.advance(10_000);
+  await queue.retry('a');
+  await store.clock.advance(10_000);
+  assert.deepEqual(seen, [addedAt, addedAt, addedAt, addedAt]);
+  await store.close();
+});
+
+test('a rate limit counts claims, so a late response brings two handlers closer by at most its delay', async () => {
+  const [perMs, delayMs, frozenMs] = [2_000, 20, 500];
+  const store = testStore({ seed: 1 });
+  const worker = store.another({ delayMs });
+  for (const job of [1, 2]) await store.queue('q').add(job);
+  const starts: number[] = [];
+  void worker.queue('q', { rateLimit: { count: 1, perMs } }).work(() => void starts.push(store.clock.nowMs()));
+  const freeze = async (): Promise<void> => {
+    for await (const _ of store.watch({ prefix: 'q/.queue/permits/' })) {
+      worker.pause();
+      store.clock.after(frozenMs, () => worker.resume());
+      return;
+    }
+  };
+  await Promise.all([freeze(), store.clock.advance(2 * perMs)]);
+  const [firstMs = 0, secondMs = 0] = starts;
+  assert.ok(secondMs - firstMs < perMs && secondMs - firstMs >= perMs - frozenMs - delayMs, starts.join());
+});
