@@ -31,6 +31,6 @@ export async function dispatchOver(calls: Calls, worker: Applicant, signal: Abor
     // A client with a certificate has no token to renew, and only needs a new stream.
     const isOutdated = calls.renewsToken(error) || error.refusal === 'InvalidAuthToken';
     if (isPassing(error) || REFUSALS[error.refusal].passes === 'later' || isOutdated) return;
-    throw explainDenial(error, calls.user, { key: Buffer.from(`${queue}/`), rangeEnd: Buffer.from(`${queue}0`) });
+    throw explainDenial(error, calls.user(), { key: Buffer.from(`${queue}/`), rangeEnd: Buffer.from(`${queue}0`) });
   }
 }

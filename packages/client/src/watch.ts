@@ -133,7 +133,7 @@ export class WatchStreams {
       } catch (error) {
         if (cancellation.isCanceled) return;
         if (!(error instanceof ClientError) || !this.#goesOnAfter(error, wasCreated))
-          throw explainDenial(error, this.#calls.user, this.#range);
+          throw explainDenial(error, this.#calls.user(), this.#range);
       } finally {
         stream?.cancel();
       }

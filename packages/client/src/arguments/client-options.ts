@@ -1,11 +1,10 @@
 /** The options of a client, their defaults and their limits. */
-import type { ConnectionOptions } from 'node:tls';
 import type { Check, Table } from '@quorate/api/arguments/index';
 import { invalidRequest } from '../common/errors.js';
 import type { Password, PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';
 import { checks, optionsOf } from './kinds.js';
-import { securityOf, TLS, type TlsOptions } from './tls-options.js';
+import { type Security, securityOf, TLS, type TlsOptions } from './tls-options.js';
 
 export type { TlsOptions } from './tls-options.js';
 
@@ -96,7 +95,7 @@ const CLIENT: Table<ClientOptions<Password>> = {
 export interface ClientConfig {
   readonly origins: readonly string[];
   /** TLS connection options. */
-  readonly security: ConnectionOptions;
+  readonly security: Security;
   readonly auth: PasswordSource | undefined;
   readonly settings: Settings;
 }

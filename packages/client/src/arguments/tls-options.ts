@@ -79,6 +79,8 @@ function guarded(verify: Verify): Verify {
 export interface Security extends ConnectionOptions {
   /** A fault of the client's certificate, which explains why a server closes the connection. */
   readonly unfitness?: string | undefined;
+  /** The common name of the client's certificate, which a server takes as the user. */
+  readonly commonName?: string | undefined;
 }
 
 /** Builds the TLS connection options. Loads the certificate and key eagerly, so that invalid files fail in the Client constructor. */
@@ -95,6 +97,9 @@ export function securityOf(options: TlsOptions): Security {
     get unfitness(): string | undefined {
       return context.unfitness;
     },
+    get commonName(): string | undefined {
+      return context.commonName;
+    },
     ...(rejectUnauthorized === undefined ? {} : { rejectUnauthorized }),
     ...(servername === undefined ? {} : { servername }),
     ...(checkServerIdentity === undefined ? {} : { checkServerIdentity }),
@@ -106,6 +111,7 @@ type Files = Readonly<Record<'ca' | 'cert' | 'key', string | undefined>>;
 /** A TLS context that reloads when its files change. If the files are invalid (half-written, say), the last good context is kept. */
 class FreshContext {
   unfitness: string | undefined;
+  commonName: string | undefined;
   readonly #material: SecureContextOptions;
   readonly #files: readonly (readonly [name: string, file: string])[];
   #contents: readonly Buffer[] = [];
@@ -149,6 +155,8 @@ class FreshContext {
     // OpenSSL can check revocation lists only along a chain that ends at a root.
     const context = createSecureContext({ ...material, ...(material.crl === undefined && anchors) });
     this.unfitness = cert && leaf && unfitness(cert.name, leaf, 'clientAuth');
+    // A server takes the last of several common names. A certificate may also have no subject at all.
+    this.commonName = [leaf?.toLegacyObject().subject?.CN].flat().at(-1);
     return context;
   }
 

@@ -56,8 +56,8 @@ interface StreamOptions extends CallOptions {
 
 export class Calls {
   readonly settings: Settings;
-  /** The user of the `auth` option. */
-  readonly user: string | undefined;
+  /** Returns the user of the `auth` option, or else the certificate's, unless a login in the call's metadata overrides that. */
+  readonly user: (metadata?: ReadonlyMap<string, string>) => string | undefined;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
   readonly watches: OwnWatches = new OwnWatches();
@@ -81,7 +81,8 @@ export class Calls {
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
     this.settings = settings;
-    this.user = auth?.user;
+    this.user = (metadata) =>
+      auth?.user ?? (metadata?.has('token') || metadata?.has('authorization') ? undefined : security.commonName);
     const owner: ConnectionOwner = { settings, security, leaseClock, probe: (one) => this.#probe(one) };
     this.#endpoints = new Endpoints(origins, owner);
     this.router = origins.length > 1 ? new WriteRouter(origins, owner, (one) => this.#statusForRoute(one)) : undefined;
@@ -170,7 +171,7 @@ export class Calls {
         }
       }
     } catch (error) {
-      const explained = explainDenial(error, this.user, request as object);
+      const explained = explainDenial(error, this.user(metadata), request as object);
       throw write?.isRecognised === true ? numbered(explained) : explained;
     } finally {
       write?.end();

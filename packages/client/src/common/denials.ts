@@ -10,12 +10,39 @@ const KEY_BYTES_MAX = 100;
 export function explainDenial(error: unknown, user: string | undefined, request: object): unknown {
   if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied') return error;
   const keys = [...new Set([request, ...partsOf(request)].flatMap(keysOf))];
-  const facts = [...(user === undefined ? [] : [`user ${JSON.stringify(user)}`]), ...keys.slice(0, KEYS_MAX)];
+  const facts = [...(user === undefined ? [] : [`user ${JSON.stringify(user)}`]), ...mostDistinct(keys)];
   if (keys.length > KEYS_MAX) facts.push(`and ${keys.length - KEYS_MAX} more`);
   if (facts.length === 0) return error;
   const message = `${error.message} (${facts.join(', ')})`;
   // The error is changed in place, because only its own stack reaches the caller's code.
   return Object.assign(error, { message, stack: error.stack?.replace(error.message, () => message) });
+}
+
+/**
+ * Chooses up to KEYS_MAX descriptions, each with the shortest prefix in common with those chosen before. A server does not say which key
+ * it has denied, but permissions usually cover prefixes.
+ */
+function mostDistinct(descriptions: readonly string[]): readonly string[] {
+  const keys = descriptions.map((text) => ({
+    text,
+    key: text.slice(text.indexOf('"') + 1),
+    shared: 0,
+    isChosen: false,
+  }));
+  for (let left = Math.min(KEYS_MAX, keys.length); left > 0; left -= 1) {
+    const next = keys
+      .filter(({ isChosen }) => !isChosen)
+      .reduce((best, one) => (one.shared < best.shared ? one : best));
+    next.isChosen = true;
+    for (const one of keys) one.shared = Math.max(one.shared, sharedLength(one.key, next.key));
+  }
+  return keys.filter(({ isChosen }) => isChosen).map(({ text }) => text);
+}
+
+function sharedLength(one: string, other: string): number {
+  let length = 0;
+  while (length < one.length && one[length] === other[length]) length += 1;
+  return length;
 }
 
 function keysOf({ key, rangeEnd }: Partial<TxnPart>): readonly string[] {

@@ -33,6 +33,16 @@ test('a denial names the user and the keys, in the error and in the audit log', 
   const guarded = store.kv.txn().when(when.absent('a')).do(op.put('b', 'secret')).commit();
   await check(guarded, 'key "a", key "b"', { success: [{ requestPut: { key: 'b' } }], reads: [{ key: 'a' }] });
   await assert.rejects(store.kv.getMany(Array.from({ length: 100 }, (_, at) => `${at}`)), /key "4", and 95 more\)$/);
+  for (const [usual, odd] of [
+    ['sale/', 'expiry/1'],
+    ['app/eu/sale/', 'app/eu/sales/1'],
+    ['sale:', 'mail:1'],
+  ] as const) {
+    const keys = [...Array.from({ length: 9 }, (_, at) => `${usual}${at}/stock`), odd];
+    await assert.rejects(store.kv.getMany(keys), new RegExp(`key "${odd}", and 5 more`));
+  }
+  // An empty transaction names no key, so it needs no permission.
+  assert.equal((await store.txn().commit()).succeeded, true);
 });
 
 test("a denied worker's audit line names its queue", async (t) => {

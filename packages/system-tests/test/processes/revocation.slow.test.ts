@@ -46,8 +46,15 @@ test('generated certificates name their users, until one command revokes them', 
   const root = (...words: readonly string[]): ReturnType<typeof quorate> => quorate([...words, '-e', address], env);
   const alice = (...words: readonly string[]): ReturnType<typeof quorate> =>
     root(...words, '--cert', file('alice.crt'), '--key', file('alice.key'));
-  await waitUntil(async () => /permission denied/.test((await alice('get', 'a')).err), 'alice is denied', { evidence });
+  await waitUntil(
+    async () => /permission denied \(user "alice", key "a"\)/.test((await alice('get', 'a')).err),
+    'alice is denied',
+    { evidence },
+  );
   assert.equal((await root('put', 'a', 'b')).err, '');
+  // A password overrides the certificate, so the denial must not blame the certificate's user.
+  await root('user', 'add', 'bob:another password');
+  assert.match((await alice('get', 'a', '--user', 'bob:another password')).err, /permission denied \(key "a"\)/);
   await root('user', 'add', 'alice', '--no-password');
   await root('user', 'grant-role', 'alice', 'root');
   assert.equal((await alice('get', 'a')).out, 'b\n');
