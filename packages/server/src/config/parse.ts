@@ -9,7 +9,6 @@
 import { messageOf } from '@quorate/api/common/errors';
 import { formatAddress, isLoopback, isUnspecified, parseAddress } from './address.js';
 import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
-import { formatDurationMs } from './duration.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';
 import {
   BLANK,
@@ -20,11 +19,10 @@ import {
   readingsOfVariable,
   withoutFileMarks,
 } from './readings.js';
+import { checkRelations } from './relations.js';
 import { ignoredMemberLists, missingSettings } from './required.js';
-import { checkRootRelations } from './root-relations.js';
 import {
   type Config,
-  JSON_BYTES_PER_BYTE_MAX,
   runsAlone,
   type Setting,
   type SettingKey,
@@ -33,7 +31,6 @@ import {
   withDefaults,
 } from './settings.js';
 import { decodeSecret } from './text-file.js';
-import { checkTlsRelations } from './tls-relations.js';
 import {
   assignedIn,
   gluedSecretIn,
@@ -100,12 +97,6 @@ interface Found {
   readonly isWholeFile?: boolean;
 }
 
-/** Minimum number of heartbeat intervals per election timeout, so that a few late or lost heartbeats do not cause an election. */
-export const HEARTBEATS_PER_ELECTION_MIN = 5;
-/** Bytes that a JSON body needs in addition to the key and value, for braces, quotes, field names and spaces. */
-const BODY_OVERHEAD_BYTES = 64;
-/** A smaller quota holds hardly a key, so its unit was probably forgotten. */
-const LIKELY_QUOTA_BYTES_MIN = 16_384;
 const FLAGS: ReadonlyMap<string, string> = new Map(Object.values(settings).map(({ name, flag }) => [name, flag]));
 const UNREPLACED = 'the value is the name of a variable, which nothing has replaced: give the secret itself';
 
@@ -594,58 +585,4 @@ function reachableHost(config: Partial<Config>, wildcard: string): string | unde
   const peer = parseAddress(peerAddress);
   if (peer === undefined || isUnspecified(peer) || isLoopback(peerAddress)) return undefined;
   return wildcard === '0.0.0.0' && peer.host.includes(':') ? undefined : peer.host;
-}
-
-/** Checks that the settings are consistent with each other. Skips settings that failed to parse. */
-function checkRelations(config: Partial<Config>, errors: string[], warnings: string[]): void {
-  const { heartbeatIntervalMs, electionTimeoutMs, raftTimeoutMs, keyBytesMax, valueBytesMax, bodyBytesMax } = config;
-  if (heartbeatIntervalMs !== undefined && electionTimeoutMs !== undefined) {
-    const leastMs = heartbeatIntervalMs * HEARTBEATS_PER_ELECTION_MIN;
-    if (electionTimeoutMs < leastMs) {
-      errors.push(
-        `QUORATE_ELECTION_TIMEOUT ${formatDurationMs(electionTimeoutMs)} is too short: at least ` +
-          `${HEARTBEATS_PER_ELECTION_MIN} times QUORATE_HEARTBEAT_INTERVAL, that is ${formatDurationMs(leastMs)}`,
-      );
-    }
-  }
-  if (heartbeatIntervalMs !== undefined && raftTimeoutMs !== undefined && raftTimeoutMs < heartbeatIntervalMs) {
-    errors.push(
-      `SERVICE_RAFT_TIMEOUT ${formatDurationMs(raftTimeoutMs)} is too short: at least QUORATE_HEARTBEAT_INTERVAL, ` +
-        `that is ${formatDurationMs(heartbeatIntervalMs)}`,
-    );
-  }
-  if (keyBytesMax !== undefined && valueBytesMax !== undefined && bodyBytesMax !== undefined) {
-    const least = JSON_BYTES_PER_BYTE_MAX * (keyBytesMax + valueBytesMax) + BODY_OVERHEAD_BYTES;
-    if (bodyBytesMax < least) {
-      errors.push(
-        `QUORATE_HTTP_BODY_MAX_BYTES ${bodyBytesMax} is too small: the longest key and value that SERVICE_KEY_MAX_LEN and ` +
-          `SERVICE_VAL_MAX_LEN allow can take ${least} bytes as JSON`,
-      );
-    }
-  }
-  if (config.quotaBytes !== undefined && config.quotaBytes < LIKELY_QUOTA_BYTES_MIN)
-    warnings.push(`QUORATE_QUOTA is only ${config.quotaBytes} bytes: add a unit if you mean more, as in 64MiB`);
-  checkTlsRelations(config, errors, warnings);
-  checkRootRelations(config, errors, warnings);
-  checkBackupRelations(config, errors, warnings);
-  if (config.debug === true) return;
-  checkFounding(config, errors);
-  if (config.raftAddress !== undefined && config.raftAddress === config.serverAddress) {
-    errors.push(`QUORATE_PEER_LISTEN and QUORATE_LISTEN are both ${config.raftAddress}: they need different ports`);
-  }
-}
-
-function checkFounding({ expect, raftLeader, raftJoinAddresses }: Partial<Config>, errors: string[]): void {
-  if (expect === undefined) return;
-  if (raftLeader === true) {
-    errors.push(
-      'QUORATE_BOOTSTRAP true names one member that bootstraps the cluster, QUORATE_BOOTSTRAP_EXPECT lets all of them bootstrap it: set only one of the two',
-    );
-  }
-  if (raftJoinAddresses !== undefined && raftJoinAddresses.length < expect - 1) {
-    errors.push(
-      `QUORATE_BOOTSTRAP_EXPECT ${expect} needs the client addresses of all ${expect} members in QUORATE_JOIN (a member may leave out its own), ` +
-        `and ${raftJoinAddresses.length} are there`,
-    );
-  }
 }
