@@ -198,9 +198,11 @@ export const op: Operations = {
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
 };
 
-/** A promise that was not awaited, or a value's bytes, must fail as an amount, and not pass as empty settings that add 1. */
+/** A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as empty settings that add 1. */
 function isRecord(value: unknown): value is object {
-  return Object.prototype.toString.call(value) === '[object Object]';
+  if (typeof value !== 'object' || value === null) return false;
+  // A comparison with Object.prototype would refuse the literals of another realm, such as Jest's.
+  return Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null;
 }
 
 /** Builds a put operation from already validated arguments. */

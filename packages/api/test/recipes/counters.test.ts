@@ -224,7 +224,17 @@ test('op.increment() takes its amount as an argument or as a setting, and never 
   assert.deepEqual(op.increment('n', { by: -2, min: 0, ttlMs: 5 }), op.increment('n', -2, { min: 0, ttlMs: 5 }));
   assert.deepEqual(op.increment('n', { max: 3 }), op.increment('n', undefined, { max: 3 }));
   assert.throws(() => op.increment('n', { min: 0 }), /by is missing/);
-  for (const wrong of [{ by: 0.5 }, { amount: 2 }, null, [], '2', Promise.resolve(2), new Date(), Buffer.from('2')])
+  for (const wrong of [
+    { by: 0.5 },
+    { amount: 2 },
+    null,
+    [],
+    '2',
+    Promise.resolve(2),
+    new Date(),
+    Buffer.from('2'),
+    Object.create({ valueOf: () => 2 }),
+  ])
     assert.throws(() => op.increment('n', wrong as never), { kind: 'invalid' });
   assert.throws(() => op.increment('n', 1, { by: 2 } as never), { kind: 'invalid' });
   assert.throws(() => op.increment('n', { by: 2 } as never, { max: 3 }), { kind: 'invalid' });
