@@ -15,6 +15,12 @@ const SETTING = 'QUORATE_BACKUP_S3_AWS_SDK (s3.awsSdk)';
 const TIMEOUT_MS = 20_000;
 const REQUEST_LIMITS = { connectionTimeout: 5_000, socketTimeout: 5_000 };
 
+/** Only the error of a service has these fields. */
+interface SdkError extends Error {
+  readonly $fault?: string;
+  readonly $metadata?: { readonly httpStatusCode?: number };
+}
+
 /** Loads the SDK. No source of credentials is asked before the first use. */
 export async function sdkCredentials(s3: S3Settings, env: Environment, region: string): Promise<CredentialSource> {
   if ((s3.accessKeyId ?? s3.secretAccessKey ?? s3.sessionToken ?? s3.credentialsFile) !== undefined)
@@ -46,8 +52,8 @@ function inTime<T>(result: Promise<T>): Promise<T> {
 }
 
 /** A service's own message is left out, because it may quote a token. The SDK reports an agent's outage like a missing agent. */
-function explain({ name, message, $fault }: Error & { readonly $fault?: string }): never {
+function explain({ name, message, $fault, $metadata }: SdkError): never {
   const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);
-  const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : name}`;
+  const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : `${name}, status ${$metadata?.httpStatusCode}`}`;
   throw new BucketError(isDenied ? 'denied' : 'unavailable', problem, $fault !== undefined);
 }
