@@ -6,7 +6,7 @@ import { RateLimitStore } from 'quorate/express-rate-limit';
 import { SessionStore } from 'quorate/express-session';
 
 const store = await open({ dir: './data' });
-// Give all processes the same SESSION_SECRET, or each accepts only its own cookies.
+// Set SESSION_SECRET, or a session works only at one process, and only until its restart.
 const secret = process.env.SESSION_SECRET || crypto.randomUUID();
 const app = express();
 

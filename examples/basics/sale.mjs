@@ -62,7 +62,10 @@ export function shopOf(store) {
     async function settle(job, { signal, completion }) {
       const { order, unchanged } = await read(job.value);
       if (order.state === 'reserved') {
-        await provider.charge(order, signal);
+        if ((await provider.charge(order, signal)) === 'declined') {
+          await expiries.promote(order.id);
+          return;
+        }
         completion.when(unchanged).do(put(order, 'paid'));
         completion.do(op.increment('sale/sold', { by: order.seats }));
       } else if (order.state === 'cancelled') await provider.cancel(order, signal);

@@ -4,6 +4,7 @@ import { JobError, open } from 'quorate';
 const RUNNING_PER_TENANT = 4;
 const ATTEMPTS = 30;
 const HOUR_MS = 3_600_000;
+const HTTP_WITHOUT_LOGIN = /^https?:\/\/[^/@]+\//;
 const GONE = new JobError('HTTP 410', { retry: false });
 
 const hash = (...parts) => createHash('sha256').update(JSON.stringify(parts)).digest('hex');
@@ -14,6 +15,8 @@ function pauseMsOf(retryAfter) {
 }
 
 async function httpPost(url, event, signal, id) {
+  if (!URL.canParse(url) || !HTTP_WITHOUT_LOGIN.test(new URL(url).href))
+    throw new JobError('the URL is not HTTP, or contains a login', { retry: false });
   const { ok, status, headers, body } = await fetch(url, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'webhook-id': id },
@@ -39,9 +42,10 @@ export function webhooksOf(store) {
   const loads = new Map(); // the tenants that have jobs running in this process
 
   /** @param {string} eventId */
-  function send(tenant, url, event, eventId = randomUUID()) {
+  async function send(tenant, url, event, eventId = randomUUID()) {
+    if (!eventId) throw new Error('the event id is empty'); // all such events would count as one
     const group = hash(tenant, url); // a URL may be too long for a group
-    return queue.add({ tenant, url, event }, { group, id: hash(group, eventId) });
+    return await queue.add({ tenant, url, event }, { group, id: hash(group, eventId) });
   }
 
   async function withinCap(tenant, work) {

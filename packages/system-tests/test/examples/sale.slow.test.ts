@@ -32,7 +32,8 @@ const example = await imported<Example>(FILE);
 
 const CHARGES = {
   succeeds: (take) => take(),
-  'is declined': () => Promise.reject(new JobError('declined', { retry: false })),
+  'is declined': () => 'declined',
+  'fails for good': () => Promise.reject(new JobError('HTTP 400', { retry: false })),
   'keeps failing': () => Promise.reject(new Error('HTTP 503')),
   'is postponed for ever': () => Promise.reject(new JobError('HTTP 429', { postponeMs: MINUTE_MS })),
   'takes the money and hangs': (take, signal) => {
@@ -51,8 +52,8 @@ class Provider {
     this.#charge = charge;
   }
 
-  async charge(order: Order, signal: AbortSignal): Promise<void> {
-    await this.#charge(() => this.charged.add(order.id), signal, order);
+  async charge(order: Order, signal: AbortSignal): Promise<unknown> {
+    return await this.#charge(() => this.charged.add(order.id), signal, order);
   }
 
   cancel({ id }: Order): void {
@@ -115,6 +116,7 @@ test('repeated, excessive and malformed orders take no seat', async () => {
 for (const [charge, state, withinMs] of [
   ['succeeds', 'paid', 1_000],
   ['is declined', 'cancelled', 1_000],
+  ['fails for good', 'cancelled', 1_000],
   ['keeps failing', 'cancelled', 3 * MINUTE_MS],
   ['takes the money and hangs', 'cancelled', 6 * MINUTE_MS],
   ['is postponed for ever', 'cancelled', 11 * MINUTE_MS],
@@ -125,6 +127,7 @@ for (const [charge, state, withinMs] of [
     await shop.buy('1', 'ada', 4);
     await store.clock.advance(withinMs);
     assert.deepEqual(await settledStates(store, provider), [state]);
+    if (charge === 'is declined') assert.deepEqual(await shop.payments.failed(), []);
     await retryDeadLetters(shop);
     await store.clock.advance(11 * MINUTE_MS);
     assert.equal(await shop.buy('1', 'ada', 4), state);
