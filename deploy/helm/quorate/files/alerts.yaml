@@ -11,7 +11,7 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} has no leader: nothing can be written through it"
           description: Most members are down, or this member cannot reach them. Start them again with their volumes, or repair the network. See docs/operating/alerts.md#members-are-down.
-      # This rule covers each outage that QuorateNoLeader misses: members that are all down, are no longer targets, or keep crashing.
+      # This rule covers each outage that QuorateNoLeader misses: members that are all down, are no longer targets, or crash before an election.
       # A reported leader proves a majority. A count of `up` would not, because it includes learners and misses deleted pods.
       - alert: QuorateClusterDown
         expr: |-
@@ -55,12 +55,12 @@ groups:
           summary: "{{ $labels.instance }} meets a second cluster where it expects its own"
           description: The member's log names the other cluster, which may be one that nobody monitors. Stop its members. See docs/operating/emergencies/second-cluster.md.
       - alert: QuorateMemberDown
-        expr: up{job="quorate"} == 0
+        expr: up{job="quorate"} == 0 or changes(process_start_time_seconds{job="quorate"}[15m]) > 3
         for: 3m
         labels:
           severity: warning
         annotations:
-          summary: "{{ $labels.instance }} does not respond"
+          summary: "{{ $labels.instance }} does not respond, or keeps restarting"
           description: One more failure may stop all writes. See docs/operating/alerts.md#members-are-down.
       - alert: QuorateMemberLeftBehind
         expr: max by (namespace, job) (count by (namespace, job, instance) (etcd_network_known_peers{job="quorate"})) + 1 > count by (namespace, job) (up{job="quorate"})

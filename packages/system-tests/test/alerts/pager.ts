@@ -21,13 +21,14 @@ export interface Pager {
 
 export async function startPager(t: TestContext): Promise<Pager> {
   const alerts = new Map<string, Alert>();
-  const server = createServer(async (request, response) => {
-    const sent = (await json(request)) as { readonly alerts: readonly Alert[] };
-    for (const alert of sent.alerts) {
-      // Prometheus repeats a resolved alert for some minutes, by which time the drill has moved on to the next failure.
-      if (alert.status === 'firing' || alerts.has(alert.fingerprint)) alerts.set(alert.fingerprint, alert);
-    }
-    response.end();
+  const server = createServer((request, response) => {
+    void json(request).then((sent) => {
+      for (const alert of (sent as { readonly alerts: readonly Alert[] }).alerts) {
+        // Prometheus repeats a resolved alert for some minutes, by which time the drill has moved on to the next failure.
+        if (alert.status === 'firing' || alerts.has(alert.fingerprint)) alerts.set(alert.fingerprint, alert);
+      }
+      return response.end();
+    });
   });
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.after(() => server.close().closeAllConnections());

@@ -131,6 +131,11 @@ export const SCENARIOS: readonly Scenario[] = [
     needsOwnRules: true,
   },
   {
+    name: 'all members crash soon after each election',
+    change: (_, minute) => (minute % 3 ? DOWN : { process_start_time_seconds: 60 * minute }),
+    warnings: ['MemberDown'],
+  },
+  {
     name: 'all members keep crashing',
     change: (_, minute) => (minute % 2 ? DOWN : leaderless(0)),
     critical: 'ClusterDown',
