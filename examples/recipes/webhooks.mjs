@@ -43,7 +43,7 @@ export function webhooksOf(store) {
 
   /** @param {string} eventId */
   async function send(tenant, url, event, eventId = randomUUID()) {
-    if (!eventId) throw new Error('the event id is empty'); // all such events would count as one
+    if (typeof eventId !== 'string' || !eventId) throw new Error('the event id must be text');
     const group = hash(tenant, url); // a URL may be too long for a group
     return await queue.add({ tenant, url, event }, { group, id: hash(group, eventId) });
   }

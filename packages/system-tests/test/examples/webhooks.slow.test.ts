@@ -245,7 +245,8 @@ test('real endpoints get every webhook in order, while the leader of three membe
 
 test('an empty event id is refused, and a URL that can never work fails at once, without its password', async (t) => {
   const { store, webhooks, posted, errors } = serviceWith(t, () => ({ status: 200 }));
-  for (const id of ['', null]) await assert.rejects(webhooks.send('acme', HOOK, 1, id as string), /event id is empty/);
+  for (const id of ['', null, {}])
+    await assert.rejects(webhooks.send('acme', HOOK, 1, id as string), /event id must be text/);
   for (const url of ['http://ada:secret@localhost/hook', 'no url', 'data:,x']) await webhooks.send('acme', url, 1);
   await store.clock.advance(1_000);
   assert.deepEqual([posted, await errors()], [[], upTo(3).map(() => 'the URL is not HTTP, or contains a login')]);
