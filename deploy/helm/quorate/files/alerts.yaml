@@ -55,7 +55,7 @@ groups:
           summary: "{{ $labels.instance }} meets a second cluster where it expects its own"
           description: The member's log names the other cluster, which may be one that nobody monitors. Stop its members. See docs/operating/emergencies/second-cluster.md.
       - alert: QuorateMemberDown
-        expr: up{job="quorate"} == 0 or changes(process_start_time_seconds{job="quorate"}[15m]) > 3
+        expr: up{job="quorate"} == 0 or changes(process_start_time_seconds{job="quorate"}[30m]) > 3
         for: 3m
         labels:
           severity: warning

@@ -132,7 +132,7 @@ export const SCENARIOS: readonly Scenario[] = [
   },
   {
     name: 'all members crash soon after each election',
-    change: (_, minute) => (minute % 3 ? DOWN : { process_start_time_seconds: 60 * minute }),
+    change: (_, minute) => (minute % 4 ? DOWN : { process_start_time_seconds: 60 * minute }),
     warnings: ['MemberDown'],
   },
   {
