@@ -25,7 +25,8 @@ export interface RescuedMember extends DirectoryIds {
 
 const REPLACE = 'If other members still have the data, follow "Replace a lost disk" in docs/operating/membership.md';
 const RESTORE_ONE =
-  'Restore only if all have lost it, and only the newest backup: the one with the highest revision in `quorate snapshot status`';
+  'Restore only if all have lost it, and only the newest backup: the one with the highest revision in `quorate snapshot status`. ' +
+  'Under quorate-etcd, follow "Restore several members at once" in docs/operating/backup.md with that backup';
 
 /** Returns the advice for the operator. After a backup, its last words are the command that restores the backup. */
 export function rescue(state: StateMachine, member: RescuedMember): string {
@@ -40,7 +41,7 @@ export function rescue(state: StateMachine, member: RescuedMember): string {
     ...(peerAddress ? ['--initial-advertise-peer-urls', peerUrls] : []),
   ];
   const held = isAlone ? 'Every write acknowledged so far' : "This member's data";
-  const when = isAlone ? 'If you need it' : `${REPLACE}. ${RESTORE_ONE}. If that is this one`;
+  const when = isAlone ? 'If you need it' : `${REPLACE}. ${RESTORE_ONE}. Otherwise, if this backup is the newest`;
   const saved = state.appliedIndex < startIndex ? 'The member was still starting, so only a part of its data' : held;
   const failures: string[] = [];
   for (const folder of new Set([dirname(dir), tmpdir()])) {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir, totalmem } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
@@ -81,6 +81,15 @@ for (const program of ['serve', 'quorate-etcd'] as const) {
     }
   });
 }
+
+test('a listed member with a rescued backup exits before the others can count it as empty', async (t) => {
+  const { cwd, start } = await machine(t, 'quorate-etcd');
+  writeFileSync(path.join(cwd, 'data.rescued-1-1.db'), '');
+  const [a, b, c] = (await freePorts(3)).map((port) => `http://127.0.0.1:${port}`);
+  const { text } = await start('data', `--initial-advertise-peer-urls=${a}`, `--initial-cluster=a=${a},b=${b},c=${c}`);
+  assert.match(text, /creates no empty store/);
+  assert.doesNotMatch(text, /waiting-for-members/);
+});
 
 test('open(), a restore and self-signed certificates refuse an empty ./~/data too', async (t) => {
   const { cwd, address, run, start } = await machine(t, 'serve');

@@ -25,7 +25,7 @@ export type BootStep =
    * answers the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootQuestion)
-  /** Gives the caller a last chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
+  /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
   /** Looks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };

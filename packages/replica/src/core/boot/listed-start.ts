@@ -116,6 +116,8 @@ export function* meetListed(
   }
   const question = { others, about: self.id, own: viewOfNewcomer(clusterId, self.id) };
   const meeting = { ...founding, seams, times, identity, list, self, question };
+  // A member that will refuse to bootstrap must not respond as empty first, or another member would count it towards a majority.
+  if (others.length > 0 && founding.restoring === undefined) yield { kind: 'before-bootstrap', isAlone: false };
   const met = yield* awaitListed(meeting);
   if (met === 'outdated') return undefined;
   if (typeof met === 'object') return joined(identity, met);

@@ -65,6 +65,9 @@ export interface ServerModules {
   readonly live?: LiveSettings;
 }
 
+const RESCUED =
+  'a rescued backup lies beside the data directory: if this member joins a cluster that has the data, delete that backup';
+
 export function mayBootstrapAlone(config: Config): boolean {
   return config.raftLeader === true || config.expect === 1 || runsAlone(config);
 }
@@ -100,6 +103,7 @@ export async function openMember(
       if (request.formerId === undefined && advice === undefined) api.enterNoCluster({ ...request, isCandidate });
     };
     announce(found);
+    if (advice !== undefined) log.warn({ advice }, RESCUED);
     const readBackup = backupReader({ ...memberOptions(config), signal, trace: modules.trace }, modules.trace);
     const plan = { found, expect, onBootstrap, readBackup, advice, onWithdrawal: () => announce(false) };
     return await joinCluster(request, { ...plan, addresses, timeoutMs, log, signal, security, token });
