@@ -62,7 +62,10 @@ export function shopOf(store) {
     async function settle(job, { signal, completion }) {
       const { order, unchanged } = await read(job.value);
       if (order.state === 'reserved') {
-        if ((await provider.charge(order, signal)) === 'declined') {
+        try {
+          await provider.charge(order, signal);
+        } catch (error) {
+          if (!(error instanceof Error) || error.message !== 'declined') throw error;
           await expiries.promote(order.id);
           return;
         }

@@ -32,7 +32,7 @@ const example = await imported<Example>(FILE);
 
 const CHARGES = {
   succeeds: (take) => take(),
-  'is declined': () => 'declined',
+  'is declined': () => Promise.reject(new Error('declined')),
   'fails for good': () => Promise.reject(new JobError('HTTP 400', { retry: false })),
   'keeps failing': () => Promise.reject(new Error('HTTP 503')),
   'is postponed for ever': () => Promise.reject(new JobError('HTTP 429', { postponeMs: MINUTE_MS })),
@@ -52,8 +52,8 @@ class Provider {
     this.#charge = charge;
   }
 
-  async charge(order: Order, signal: AbortSignal): Promise<unknown> {
-    return await this.#charge(() => this.charged.add(order.id), signal, order);
+  async charge(order: Order, signal: AbortSignal): Promise<void> {
+    await this.#charge(() => this.charged.add(order.id), signal, order);
   }
 
   cancel({ id }: Order): void {
