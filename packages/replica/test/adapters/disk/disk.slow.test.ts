@@ -218,7 +218,7 @@ describe('file disk', () => {
     const root = temporaryFolder();
     try {
       const identity = { clusterId: 1, memberId: 2, name: 'one', instance: 'x' };
-      const list = entries(1, 500, 1, 3000);
+      const list = entries(1, 5_000, 1, 3000);
       let disk = new FileDisk(root);
       await succeed((done) => writeIdentity(disk, nodePlatform, identity, done));
       let { wal } = recover(disk);
@@ -226,6 +226,8 @@ describe('file disk', () => {
       for (const one of list) {
         all.push(succeed((done) => wal.append(makeBatch({ hardState: hardState(1, 0, 0), entries: [one] }), done)));
         if (one.index % 40 === 0) await Promise.all(all);
+        // The log stays in a full segment until the next is prepared, so a busy machine needs more entries.
+        if (one.index >= 500 && wal.segmentCount > 3) break;
       }
       await Promise.all(all);
       assert.ok(wal.segmentCount > 3, `${wal.segmentCount} segments`);
@@ -235,15 +237,15 @@ describe('file disk', () => {
       disk = new FileDisk(root);
       assert.deepEqual(readIdentity(disk, nodePlatform), identity);
       const recovered = recover(disk);
-      assert.deepEqual(show(recovered.entries), show(list));
+      assert.deepEqual(show(recovered.entries), show(list.slice(0, all.length)));
       wal = recovered.wal;
       await succeed((done) => wal.whenStarted(done));
-      await succeed((done) => wal.append(makeBatch({ entries: entries(501, 501, 1) }), done));
+      await succeed((done) => wal.append(makeBatch({ entries: entries(all.length + 1, all.length + 1, 1) }), done));
       await succeed((done) => wal.close(done));
       await new Promise<void>((resolve) => disk.close(resolve));
       disk = new FileDisk(root);
       const last = recover(disk);
-      assert.equal(last.lastIndex, 501);
+      assert.equal(last.lastIndex, all.length + 1);
       await succeed((done) => last.wal.close(done));
       await new Promise<void>((resolve) => disk.close(resolve));
     } finally {
