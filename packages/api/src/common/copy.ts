@@ -2,7 +2,7 @@
 import { tagOf } from './json.js';
 
 /** True for a plain object: an object literal (even one from another realm, such as node:vm) or an object without a prototype. */
-function isPlain(value: unknown): value is Record<string, unknown> {
+export function isPlain(value: unknown): value is Record<string, unknown> {
   if (tagOf(value) !== 'Object') return false;
   const prototype: unknown = Object.getPrototypeOf(value);
   return prototype === null || Object.getPrototypeOf(prototype) === null;

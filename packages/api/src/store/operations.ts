@@ -12,6 +12,7 @@ import {
   type SelectionOptions,
 } from '../arguments/selection.js';
 import type { Bytes } from '../arguments/values.js';
+import { isPlain } from '../common/copy.js';
 import { invalid } from '../common/errors.js';
 import { jsonOf } from '../common/json.js';
 import type { Condition, Operation } from './backend.js';
@@ -180,8 +181,9 @@ export const op: Operations = {
   put: (one, value, given) =>
     putOf(checks.key('key', one), checks.bytes('value', value), checks.optionsOf('put', given, PUT)),
   increment: (one: Bytes, second?: number | IncrementSettings, third?: IncrementSettings) => {
+    // A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as empty settings.
     const { by: amount, ...settings } =
-      isRecord(second) && third === undefined
+      isPlain(second) && third === undefined
         ? checks.optionsOf('increment', second, INCREMENT_BY)
         : { ...checks.optionsOf('increment', third, INCREMENT_SETTINGS), by: second };
     const by = amountFor(checks.optional(anyNumber)('by', amount), settings);
@@ -197,13 +199,6 @@ export const op: Operations = {
   },
   txn: (compare, success, failure = []) => ({ requestTxn: { compare, success, failure } }),
 };
-
-/** A promise that was not awaited, or an instance of a class for money, must fail as an amount, and not pass as empty settings that add 1. */
-function isRecord(value: unknown): value is object {
-  if (typeof value !== 'object' || value === null) return false;
-  // A comparison with Object.prototype would refuse the literals of another realm, such as Jest's.
-  return Object.getPrototypeOf(Object.getPrototypeOf(value) ?? value) === null;
-}
 
 /** Builds a put operation from already validated arguments. */
 export function putOf(
