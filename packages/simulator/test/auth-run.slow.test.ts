@@ -1,7 +1,7 @@
 /** Tests that no unauthorized operation is executed while users, roles and permissions change and faults are injected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runWithUsers } from '../src/swarm/auth-run.js';
+import { runWithUsers } from './runs/swarm/auth-run.js';
 
 const SEEDS = [2, 6, 7, 9, 10];
 const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);

@@ -1,7 +1,7 @@
-/** Runs deployments whose members leave, return, are wiped, restored or forced (swarm/identity-run.ts). */
+/** Runs deployments whose members leave, return, are wiped, restored or forced (test/runs/swarm/identity-run.ts). */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runIdentities } from '../src/swarm/identity-run.js';
+import { runIdentities } from './runs/swarm/identity-run.js';
 
 const SEEDS = 25;
 

@@ -1,7 +1,7 @@
 /** Tests that pending calls end once a majority is healed. TEST_SEED chooses the first seed, and TEST_RUNS their number. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runLiveness } from '../src/swarm/liveness-run.js';
+import { runLiveness } from './runs/swarm/liveness-run.js';
 
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['TEST_RUNS'] ?? 20);

@@ -1,7 +1,7 @@
 /** Tests that stalled readers and maintenance neither stop writes nor exhaust the memory, while faults are injected. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from '../src/swarm/memory-run.js';
+import { type MemoryRunResult, QUOTA_BYTES, runWithQuota } from './runs/swarm/memory-run.js';
 
 const SEEDS = [1, 3, 5];
 const FRESH_SEED = Number(process.env['QUORATE_FRESH_SEED'] ?? Date.now() % 1_000_000_000);

@@ -1,7 +1,7 @@
-/** Runs backups under an operator who makes mistakes (backups/operator). TEST_RUNS=N runs that many seeds, from TEST_SEED on. */
+/** Runs backups under an operator who makes mistakes (test/runs/operator). TEST_RUNS=N runs that many seeds, from TEST_SEED on. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runOperator } from '../src/backups/operator/run.js';
+import { runOperator } from './runs/operator/run.js';
 
 const RUNS = process.env['TEST_RUNS'];
 const FIRST = Number(process.env['TEST_SEED'] ?? 1);

@@ -1,7 +1,7 @@
 /** Tests that an operator's work beside one damaged member never makes a repair replace a sound state. QUORATE_REPAIR_SEEDS runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { type RepairRunResult, runRepairs } from '../src/swarm/repair-run.js';
+import { type RepairRunResult, runRepairs } from './runs/swarm/repair-run.js';
 
 const SEEDS = Number(process.env['QUORATE_REPAIR_SEEDS'] ?? 20);
 const TIMELINE_LINES = 200;

@@ -1,7 +1,7 @@
 /** Runs enough seeds of the client's routes to find their mutants. `ROUTE_SEEDS=1000` runs more. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runRoutes } from '../src/recipes/routes.js';
+import { runRoutes } from './runs/routes.js';
 
 test('writes keep their order, and leave a leader that is deposed or cut off', async () => {
   for (let seed = 1; seed <= Number(process.env['ROUTE_SEEDS'] ?? 100); seed++) {

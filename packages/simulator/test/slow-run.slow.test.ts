@@ -1,7 +1,7 @@
 /** Tests progress on slow disks and narrow links. TEST_SEED chooses the first seed, and TEST_RUNS the number of seeds of each kind. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { runSlow, SLOW_KINDS, type SlowKind } from '../src/swarm/slow-run.js';
+import { runSlow, SLOW_KINDS, type SlowKind } from './runs/swarm/slow-run.js';
 
 const FIRST_SEED = Number(process.env['TEST_SEED'] ?? 1);
 const RUNS = Number(process.env['TEST_RUNS'] ?? 6);

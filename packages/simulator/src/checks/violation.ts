@@ -14,16 +14,16 @@
  *   reachable majority  a removal leaves the leader without a majority that it can reach (swarm/faults/one-way-removal.ts)
  *   equal state         after the faults have ended, the members' states differ
  *   liveness            after the faults have ended, a member does not serve requests
- *   slow progress       while disks or links are slow, a call fails, the leader changes, or nobody is elected (swarm/slow-run.ts)
- *   sent once           a member that catches up is sent much more than it lacks (swarm/slow-run.ts)
+ *   slow progress       while disks or links are slow, a call fails, the leader changes, or nobody is elected (test/runs/swarm/slow-run.ts)
+ *   sent once           a member that catches up is sent much more than it lacks (test/runs/swarm/slow-run.ts)
  *   lease too late      after the faults have ended, a lease does not expire
  *   snapshot transfer   the chunks of a snapshot do not fit together
  *   answer              a response is of the wrong kind
  *   assertion           an assertion in the simulated code failed
  *   exception           the simulated code threw an error
  *   backup              a bucket restores something else, or less, than the cluster had (backups/restores.ts)
- *   stays restorable    a reported moment of a backup is lost (backups/operator/judge.ts)
- *   right state         a restore or an undo gives a state of another moment or cluster (backups/operator/judge.ts)
+ *   stays restorable    a reported moment of a backup is lost (test/runs/operator/judge.ts)
+ *   right state         a restore or an undo gives a state of another moment or cluster (test/runs/operator/judge.ts)
  *   simulator           the simulator itself has a bug
  */
 export class Violation extends Error {

@@ -26,7 +26,7 @@ export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddr
 
 export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
   const { isIdGiven, ...addresses } = peering;
-  // Only the scenarios of swarm/memory-run.ts have a quota.
+  // Only the scenarios of test/runs/swarm/memory-run.ts have a quota.
   return {
     quotaBytes: -1,
     checkIntervalMs: CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,

@@ -1,15 +1,16 @@
 /**
  * Simulates changes to users, roles and permissions while clients write and faults are injected. Every member must execute exactly the
- * commands that are authorized at their log index, and answer no read that the permissions deny (see checks/auth-model.ts).
+ * commands that are authorized at their log index, and answer no read that the permissions deny (see auth-model.ts).
  */
-import { AuthModel } from '../checks/auth-model.js';
-import { require } from '../checks/violation.js';
-import type { Scenario } from '../world/scenario.js';
-import { World } from '../world/world.js';
-import { Administrator, AuthWriter } from './clients/auth-people.js';
-import { AuthReader } from './clients/auth-reader.js';
-import { Nemesis } from './faults/nemesis.js';
-import { failureOf, plainScenarioOf, type RunResult } from './run.js';
+
+import { require } from '../../../src/checks/violation.js';
+import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
+import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';
+import type { Scenario } from '../../../src/world/scenario.js';
+import { World } from '../../../src/world/world.js';
+import { AuthModel } from './auth-model.js';
+import { Administrator, AuthWriter } from './auth-people.js';
+import { AuthReader } from './auth-reader.js';
 
 export interface AuthRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** How many user commands in the log were permitted, and how many were refused. */

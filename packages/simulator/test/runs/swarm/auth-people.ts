@@ -12,10 +12,10 @@ import {
   type Store,
   SYSTEM,
 } from '@quorate/store';
-import { AUTH_KEYS } from '../../checks/auth-model.js';
-import type { SimulatedMember } from '../../world/member.js';
-import type { Stream } from '../../world/random.js';
-import type { World } from '../../world/world.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import type { Stream } from '../../../src/world/random.js';
+import type { World } from '../../../src/world/world.js';
+import { AUTH_KEYS } from './auth-model.js';
 
 export const USERS = ['anna', 'ben', 'carl'] as const;
 const ROLES = ['one', 'two'] as const;

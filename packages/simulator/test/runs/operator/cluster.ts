@@ -21,12 +21,12 @@ import {
   writeRestoredDirectory,
 } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
-import { require } from '../../checks/violation.js';
-import type { EventLog } from '../../world/event-log.js';
-import { MemberLoop } from '../../world/member-loop.js';
-import type { SeededRandom } from '../../world/random.js';
-import type { EventQueue } from '../../world/schedule.js';
-import type { FaultyBucket } from '../bucket.js';
+import type { FaultyBucket } from '../../../src/backups/bucket.js';
+import { require } from '../../../src/checks/violation.js';
+import type { EventLog } from '../../../src/world/event-log.js';
+import { MemberLoop } from '../../../src/world/member-loop.js';
+import type { SeededRandom } from '../../../src/world/random.js';
+import type { EventQueue } from '../../../src/world/schedule.js';
 import { type Model, valueOf } from './model.js';
 
 const SEGMENT_BYTES = 16_384;

@@ -8,14 +8,14 @@
  */
 import { type FoundLeader, LeaderRoute } from '@quorate/api/store/leader-route';
 import { encodeCommand, putOf } from '@quorate/store';
-import { Violation } from '../checks/violation.js';
-import type { Guests } from '../swarm/clients/guests.js';
-import type { RunOptions, RunResult } from '../swarm/run.js';
-import type { SimulatedMember } from '../world/member.js';
-import type { Stream } from '../world/random.js';
-import type { World } from '../world/world.js';
-import { ProcessClock } from './process-clock.js';
-import { recipeScenarioOf, runWithGuests } from './run.js';
+import { Violation } from '../../src/checks/violation.js';
+import { ProcessClock } from '../../src/recipes/process-clock.js';
+import { recipeScenarioOf, runWithGuests } from '../../src/recipes/run.js';
+import type { Guests } from '../../src/swarm/clients/guests.js';
+import type { RunOptions, RunResult } from '../../src/swarm/run.js';
+import type { SimulatedMember } from '../../src/world/member.js';
+import type { Stream } from '../../src/world/random.js';
+import type { World } from '../../src/world/world.js';
 
 const WRITERS = 2;
 /** Longest pause between two bursts of writes, and longest delay of a link, in milliseconds. */

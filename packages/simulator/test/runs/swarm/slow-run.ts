@@ -4,13 +4,13 @@
  */
 import type { Result } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
-import { require } from '../checks/violation.js';
-import type { SimulatedMember } from '../world/member.js';
-import { SeededRandom, type Stream } from '../world/random.js';
-import { drawChanceScenario, drawNetwork, type Scenario } from '../world/scenario.js';
-import { World } from '../world/world.js';
-import { signalEnd } from './faults/signs.js';
-import { failureOf, type RunResult } from './run.js';
+import { require } from '../../../src/checks/violation.js';
+import { signalEnd } from '../../../src/swarm/faults/signs.js';
+import { failureOf, type RunResult } from '../../../src/swarm/run.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import { SeededRandom, type Stream } from '../../../src/world/random.js';
+import { drawChanceScenario, drawNetwork, type Scenario } from '../../../src/world/scenario.js';
+import { World } from '../../../src/world/world.js';
 
 export const SLOW_KINDS = ['equal disks', 'mixed disks', 'log', 'snapshot', 'hung leader', 'long trouble'] as const;
 export type SlowKind = (typeof SLOW_KINDS)[number];

@@ -2,7 +2,7 @@
 import { ArchiveError, BackupKey, deleteTimeline, planPrune, type Target } from '@quorate/archive';
 import { branchingDirectory, renew } from '@quorate/replica/backups';
 import { nodePlatform, StateMachine } from '@quorate/replica/internal';
-import type { Stream } from '../../world/random.js';
+import type { Stream } from '../../../src/world/random.js';
 import { OperatedCluster, type Site } from './cluster.js';
 import { RestoreJudge } from './judge.js';
 import { contentOf, Model } from './model.js';

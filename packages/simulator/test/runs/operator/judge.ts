@@ -18,7 +18,7 @@ import {
   type Target,
 } from '@quorate/archive';
 import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/backups';
-import { require } from '../../checks/violation.js';
+import { require } from '../../../src/checks/violation.js';
 import type { OperatedCluster, Site } from './cluster.js';
 import { contentOf, type ModelState } from './model.js';
 

@@ -4,12 +4,12 @@
  */
 import { setImmediate } from 'node:timers/promises';
 import type { UploadLimits } from '@quorate/replica/backups';
-import { require } from '../../checks/violation.js';
-import { failureOf, type RunResult } from '../../swarm/run.js';
-import { EventLog } from '../../world/event-log.js';
-import { SeededRandom, type Stream } from '../../world/random.js';
-import { EventQueue } from '../../world/schedule.js';
-import { FaultyBucket } from '../bucket.js';
+import { FaultyBucket } from '../../../src/backups/bucket.js';
+import { require } from '../../../src/checks/violation.js';
+import { failureOf, type RunResult } from '../../../src/swarm/run.js';
+import { EventLog } from '../../../src/world/event-log.js';
+import { SeededRandom, type Stream } from '../../../src/world/random.js';
+import { EventQueue } from '../../../src/world/schedule.js';
 import type { Site } from './cluster.js';
 import type { RestoreJudge } from './judge.js';
 import { ACTS, type Act, Operator } from './operator.js';

@@ -4,10 +4,10 @@
  */
 import { behindOf, ClientGate, type Replica, type Result } from '@quorate/replica/internal';
 import { rangeOf } from '@quorate/store';
-import type { AuthModel } from '../../checks/auth-model.js';
-import type { SimulatedMember } from '../../world/member.js';
-import type { Stream } from '../../world/random.js';
-import type { World } from '../../world/world.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import type { Stream } from '../../../src/world/random.js';
+import type { World } from '../../../src/world/world.js';
+import type { AuthModel } from './auth-model.js';
 import { ANONYMOUS_CHANCE, drawRange, USERS } from './auth-people.js';
 
 const SERIALIZABLE_CHANCE = 0.7;

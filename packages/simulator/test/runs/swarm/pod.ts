@@ -1,5 +1,5 @@
 /**
- * A simulated `quorate serve` with QUORATE_REJOIN, for runs in which several clusters can arise (swarm/identity-run.ts). The boot sequence,
+ * A simulated `quorate serve` with QUORATE_REJOIN, for runs in which several clusters can arise (test/runs/swarm/identity-run.ts). The boot sequence,
  * the replica, mayBootstrap() and secondCluster() are the product's. Direct calls replace the HTTP requests between members.
  */
 import {
@@ -34,13 +34,13 @@ import {
   walkBoot,
   wireDriver,
 } from '@quorate/replica/internal';
-import { BOOTSTRAP_TIMES } from './bootstrap.js';
-import type { EventLog } from './event-log.js';
-import { MemberLoop } from './member-loop.js';
-import { replicaOptions } from './member-options.js';
-import type { SeededRandom } from './random.js';
-import type { Scenario } from './scenario.js';
-import type { EventQueue } from './schedule.js';
+import { BOOTSTRAP_TIMES } from '../../../src/world/bootstrap.js';
+import type { EventLog } from '../../../src/world/event-log.js';
+import { MemberLoop } from '../../../src/world/member-loop.js';
+import { replicaOptions } from '../../../src/world/member-options.js';
+import type { SeededRandom } from '../../../src/world/random.js';
+import type { Scenario } from '../../../src/world/scenario.js';
+import type { EventQueue } from '../../../src/world/schedule.js';
 
 /** The parts of a run that a pod uses. */
 export interface Deployment {

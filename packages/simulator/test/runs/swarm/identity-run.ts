@@ -21,13 +21,13 @@ import {
   StateMachine,
   writeRestoredDirectory,
 } from '@quorate/replica/internal';
-import { require } from '../checks/violation.js';
-import { EventLog } from '../world/event-log.js';
-import { type Deployment, type LogLineage, Pod } from '../world/pod.js';
-import { SeededRandom, type Stream } from '../world/random.js';
-import type { Scenario } from '../world/scenario.js';
-import { EventQueue } from '../world/schedule.js';
-import { failureOf, plainScenarioOf, type RunResult } from './run.js';
+import { require } from '../../../src/checks/violation.js';
+import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';
+import { EventLog } from '../../../src/world/event-log.js';
+import { SeededRandom, type Stream } from '../../../src/world/random.js';
+import type { Scenario } from '../../../src/world/scenario.js';
+import { EventQueue } from '../../../src/world/schedule.js';
+import { type Deployment, type LogLineage, Pod } from './pod.js';
 
 const FOUNDERS = 3;
 /** Rounds that a single bootstrap member waits for the other members. */

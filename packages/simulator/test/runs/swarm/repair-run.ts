@@ -10,14 +10,14 @@
  */
 import type { Replica } from '@quorate/replica/internal';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
-import { require } from '../checks/violation.js';
-import type { SimulatedMember } from '../world/member.js';
-import { SeededRandom, type Stream } from '../world/random.js';
-import type { Scenario } from '../world/scenario.js';
-import { World } from '../world/world.js';
-import { MembershipFaults } from './faults/membership.js';
-import { Nemesis } from './faults/nemesis.js';
-import { failureOf, plainScenarioOf, type RunResult } from './run.js';
+import { require } from '../../../src/checks/violation.js';
+import { MembershipFaults } from '../../../src/swarm/faults/membership.js';
+import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
+import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import { SeededRandom, type Stream } from '../../../src/world/random.js';
+import type { Scenario } from '../../../src/world/scenario.js';
+import { World } from '../../../src/world/world.js';
 
 export interface RepairRunResult extends Pick<RunResult, 'seed' | 'failure' | 'lines'> {
   /** Number of snapshots that passed the damage on, of members that were repaired, and of alarms that the operator ended. */

@@ -10,13 +10,13 @@
 
 import type { Replica } from '@quorate/replica/internal';
 import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/store';
-import { require } from '../checks/violation.js';
-import type { SimulatedMember } from '../world/member.js';
-import type { Stream } from '../world/random.js';
-import type { Scenario } from '../world/scenario.js';
-import { World } from '../world/world.js';
-import { Nemesis } from './faults/nemesis.js';
-import { failureOf, plainScenarioOf, type RunResult } from './run.js';
+import { require } from '../../../src/checks/violation.js';
+import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
+import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import type { Stream } from '../../../src/world/random.js';
+import type { Scenario } from '../../../src/world/scenario.js';
+import { World } from '../../../src/world/world.js';
 
 export interface MemoryRunResult extends Pick<RunResult, 'seed' | 'failure'> {
   /** Bytes of the values that the cluster has stored. */

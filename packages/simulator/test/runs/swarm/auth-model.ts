@@ -24,8 +24,8 @@ import {
 } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import { StoreModel } from '@quorate/store/reference/store-model';
-import { tell } from './questions.js';
-import { require } from './violation.js';
+import { tell } from '../../../src/checks/questions.js';
+import { require } from '../../../src/checks/violation.js';
 
 export const RIGHTS = 'rights';
 const DENIED_ANSWER = 'denied answer';

@@ -7,14 +7,14 @@
  */
 import type { AdminOperation, Result } from '@quorate/replica/internal';
 import { encodeCommand, putOf } from '@quorate/store';
-import { require } from '../checks/violation.js';
-import type { Life } from '../world/life.js';
-import type { SimulatedMember } from '../world/member.js';
-import { SeededRandom, type Stream } from '../world/random.js';
-import { drawChanceScenario, type FaultName, type Scenario } from '../world/scenario.js';
-import { World } from '../world/world.js';
-import { Nemesis } from './faults/nemesis.js';
-import { failureOf, type RunResult } from './run.js';
+import { require } from '../../../src/checks/violation.js';
+import { Nemesis } from '../../../src/swarm/faults/nemesis.js';
+import { failureOf, type RunResult } from '../../../src/swarm/run.js';
+import type { Life } from '../../../src/world/life.js';
+import type { SimulatedMember } from '../../../src/world/member.js';
+import { SeededRandom, type Stream } from '../../../src/world/random.js';
+import { drawChanceScenario, type FaultName, type Scenario } from '../../../src/world/scenario.js';
+import { World } from '../../../src/world/world.js';
 
 export interface LivenessRunResult extends Pick<RunResult, 'failure' | 'lines'> {
   /** Number of calls that were pending at the majority when it was healed. */
