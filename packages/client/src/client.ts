@@ -18,7 +18,7 @@ import { Watch, type WatchOptions } from './watch.js';
 
 const wires = new WeakMap<Client, GrpcWire>();
 
-/** Returns what a store needs to share a client's connections and leases. */
+/** Returns a client's transport, through which a store shares the client's connections and leases. */
 export function wireOf(client: Client): GrpcWire {
   const wire = wires.get(client);
   if (wire === undefined) throw checks.wrong('client', client, 'a Client');

@@ -19,7 +19,7 @@ export class ClientStore extends Store {
     this.#backend = backend;
   }
 
-  /** See Calls.outage. @internal */
+  /** Sets the function that explains, in error messages, why no member responds. @internal */
   protected explainOutages(reason: () => string | undefined): void {
     wireOf(this.client).calls.outage = reason;
   }

@@ -15,8 +15,9 @@ export async function dispatchOver(calls: Calls, worker: Applicant, signal: Abor
     const stream = await calls.stream(SERVICES['quoratepb.Queue'].Dispatch, call, Infinity);
     let hasSuccessors = false;
     const ask: Ask = (request) => {
-      // The dispatcher offers a group's next job when it sees the claim of the one before. After a claim at the leader, a short job has
-      // ended by then, and the offer goes back. The group then loses more time than the detour through the dispatcher's member takes.
+      // If the worker returns an offered job, send its writes through the dispatcher's member again. The dispatcher offers a group's next
+      // job when it sees the previous job claimed. If that claim went directly to the leader, a short job has ended by then and the offer
+      // is returned, which costs more time than the extra hop.
       if (hasSuccessors && request.returned?.length) calls.router?.stayHome();
       void stream.send(request);
     };

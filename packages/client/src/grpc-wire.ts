@@ -20,13 +20,13 @@ const { Txn: TXN } = SERVICES['etcdserverpb.KV'];
 /** Neither Quorate nor etcd is meant to store a larger value. */
 const VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
-/** The messages of a lost lease's abort reason. */
+/** Error messages for the abort signal of a lost lease. */
 const LOSSES = {
   expired: 'the lease was not renewed within its time to live',
   missing: 'etcdserver: requested lease not found',
 } as const;
 
-/** The abort reason of a lost lease. Its code is the one of every other store, and its gRPC status is etcd's. */
+/** The abort reason of a lost lease. It has the same `code` as in an embedded store, and etcd's gRPC status. */
 class LeaseLoss extends ClientError {
   override readonly code = 'lock-lost';
 }
@@ -47,7 +47,8 @@ export class GrpcWire implements Wire {
       ...leaseCallsOf(this),
       keepAliveOnce: (id, call) => this.#renewals.once(id, call),
       renew: (id, patienceMs) => this.#renewals.shared(id, patienceMs),
-      // The host of a shared directory sleeps with its guests, and its leases pause meanwhile.
+      // A server on a Unix socket, such as the host of a shared data directory, is suspended together with its clients, and its leases
+      // pause too.
       isElsewhere: () => config.origins.some((origin) => socketPathOf(origin) === undefined),
       idle: () => this.#renewals.end(),
       lossOf: (loss, options) => new LeaseLoss(GRPC_CODES.NOT_FOUND, 'rejected', LOSSES[loss], options),
@@ -66,7 +67,7 @@ export class GrpcWire implements Wire {
   readSource(): unknown {
     const { calls } = this;
     if (this.isQuorate) return calls.readSource;
-    // A client that was made without connect(), and never writes, has no other occasion to learn what its server is.
+    // Detect the server's features now. Otherwise a client that was created without connect() and never writes would never learn them.
     if (calls.readSource !== undefined && !calls.hasAskedForFeatures) calls.learnFeatures().catch(() => undefined);
     return undefined;
   }

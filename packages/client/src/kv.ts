@@ -1,4 +1,4 @@
-/** `client.kv`: the common Kv with the client's options and errors, and without what Quorate's stores add to etcd's API. */
+/** `client.kv`: wraps the Kv of @quorate/api with the client's options and errors, and omits the stores' extensions to etcd's API. */
 
 import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } from '@quorate/api';
 import type { Bytes, Table } from '@quorate/api/arguments/index';
@@ -60,7 +60,7 @@ export class Kv {
   constructor(wire: Wire) {
     const backend = new WireBackend(wire);
     this.#wire = wire;
-    // Transactions go to the server as they are, without the guards and the emulation of a store.
+    // Send transactions unchanged. A Store would add its own conditions and emulate features that etcd lacks.
     this.#kv = new CommonKv(
       backend,
       {

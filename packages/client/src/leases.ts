@@ -1,4 +1,4 @@
-/** `client.leases`: the common leases with the client's options and errors. */
+/** `client.leases`: wraps the leases of @quorate/api with the client's options and errors. */
 
 import { Leases as CommonLeases, type LeaseBackend, type TimeToLive } from '@quorate/api';
 import { DIALECT } from './arguments/dialect.js';

@@ -170,7 +170,9 @@ function alarmOf(given: unknown): MemberAlarm {
 /** Longest wait for a quorum in catchUp(). A backup must also work without one. */
 const CATCH_UP_MS = 1_000;
 
-/** Lets the client's home apply what the client has just written at the leader. Returns the options with the time that is left. */
+/**
+ * Waits until the preferred endpoint has applied the writes that went directly to the leader. Returns the options with the remaining time.
+ */
 async function catchUp(calls: Calls, options: CallOptions): Promise<CallOptions> {
   if (options.endpoint !== undefined || !calls.router?.lastWrite()(calls.highWater.mark)) return options;
   const left = budget(systemClock, options);

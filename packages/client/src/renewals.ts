@@ -1,8 +1,8 @@
 /**
- * Renews leases over gRPC. The lease keeper's renewals share one stream, as in etcd's clients. If that stream fails or goes silent, the
- * renewals on it fail, and the keeper sends them again at the next endpoint. Renewing a lease twice is harmless.
+ * Renews leases over gRPC. The lease keeper's renewals share one stream, as in etcd's clients. If that stream fails or stops responding,
+ * the renewals on it fail, and the keeper sends them again at the next endpoint. Renewing a lease twice is harmless.
  *
- * A renewal that is late is also sent over a spare connection. On a narrow link, megabytes of the program's own requests or responses may be
+ * A renewal that is late is also sent over a spare connection. On a slow link, megabytes of the program's own requests or responses may be
  * ahead of it, partly in the kernel's buffers, where nothing can overtake them.
  */
 import { systemClock } from '@quorate/api';
@@ -18,7 +18,7 @@ const KEEP_ALIVE = SERVICES['etcdserverpb.Lease'].LeaseKeepAlive;
 /** A member cannot renew leases without a leader. This metadata asks the member to close the stream whenever there is no leader. */
 const WITH_LEADER = { hasleader: 'true' };
 
-/** Share of its patience after which a renewal is late. */
+/** Fraction of a renewal's timeout after which it is also sent over the spare connection. */
 const LATE_SHARE = 1 / 3;
 
 interface Waiter {
@@ -51,7 +51,7 @@ export class Renewals {
       let isLate = false;
       const stopTimer = systemClock.after(patienceMs * LATE_SHARE, () => {
         isLate = true;
-        // A server that has no room for another connection may still respond on the usual one.
+        // Ignore a failure of the spare connection: a server at its connection limit may still respond on the usual one.
         this.#renew('spare', id, patienceMs).then(resolve, () => {});
       });
       const renewed = (seconds: number): void => {
@@ -62,14 +62,14 @@ export class Renewals {
     });
   }
 
-  /** Gives the stream up if it is open and no response at all arrives for `patienceMs`. */
+  /** Sends one renewal. Aborts the stream if it is open and receives no response at all for `timeoutMs`. */
   async #renew(kind: LineKind, id: bigint, patienceMs: number): Promise<number> {
     const line = this.#lines.get(kind) ?? this.#open(kind);
     let stopTimer: (() => void) | undefined;
     const watch = (responses: number | undefined): void => {
       stopTimer = systemClock.after(patienceMs, () => {
         if (line.stream === undefined || line.responses !== responses) return watch(line.stream && line.responses);
-        // The member, or a proxy before it, may answer pings and still renew nothing.
+        // Fail over, because the member, or a proxy in front of it, may respond to pings and still renew nothing.
         if (kind === 'usual') this.#calls.avoid(line.stream.endpoint);
         line.ended.abort('no response to a renewal');
       });

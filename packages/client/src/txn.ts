@@ -1,4 +1,4 @@
-/** The client's transactions: the common Txn, which here also takes copies of conditions and operations that were built by hand. */
+/** The client's transactions. Wraps the Txn of @quorate/api, and also validates and copies hand-built conditions and operations. */
 
 import type { Txn as CommonTxn, Condition, Operation, TxnResult } from '@quorate/api';
 import type { CallOptions } from './arguments/options.js';

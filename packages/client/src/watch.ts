@@ -95,9 +95,12 @@ export class WatchStreams {
   /** First revision that has not been fully received, or 0 if not yet known. */
   #nextRevision: number;
   readonly #cluster = new ClusterGuard();
-  /** The cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
+  /** Ids of the cluster's data directories when the watch was last created. etcd and releases up to 0.9.0 report none. */
   #instances: readonly string[] = [];
-  /** Gives the revision of the client's last write before the watch. A watch from now on must not report it, although its member may lag. */
+  /**
+   * Returns the revision of the client's last write before the watch. A watch without a start revision must skip that write, even if its
+   * member lags.
+   */
   readonly #lastWrite: ((header: ResponseHeader | undefined) => number) | undefined;
 
   constructor(calls: Calls, range: KeyRange, settings: WatchSettings) {
@@ -144,8 +147,8 @@ export class WatchStreams {
   }
 
   /**
-   * Leaves a silent connection if the watch can resume on another. A quiet watch's revision may be compacted, so that moving would end the
-   * watch, although its connection may only stall. Such a watch stays until the heartbeat gives the connection up.
+   * Abandons an unresponsive connection if the watch can resume on another. If an idle watch's revision is compacted, a failover would end
+   * the watch, although the connection may recover. Such a watch stays until the heartbeat closes the connection.
    */
   async #leave(silent: GrpcCall): Promise<void> {
     if (this.#nextRevision > 0) {
@@ -164,7 +167,7 @@ export class WatchStreams {
     // retries instead of failing.
     const isCrowdedOut = error.endpoint === undefined && error.grpcCode === GRPC_CODES.RESOURCE_EXHAUSTED;
     const isDelayed = isCrowdedOut || REFUSALS[error.refusal].passes === 'later';
-    // A certificate needs no token, but names its user only on a stream that began after authentication was enabled.
+    // A client with a certificate has no token to renew, but needs a new stream if its stream began before authentication was enabled.
     const isOutdated = wasCreated && error.refusal === 'InvalidAuthToken';
     return isPassing(error) || (isDelayed && this.#cluster.isKnown) || this.#calls.renewsToken(error) || isOutdated;
   }

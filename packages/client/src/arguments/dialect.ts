@@ -1,4 +1,4 @@
-/** The client's dialect of the common Kv, Txn, watch and leases. */
+/** Adapts the argument checks of @quorate/api's Kv, Txn, watch and leases to the client's options and errors. */
 import { Dialect } from '@quorate/api/arguments/index';
 import { ClientError, invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';

@@ -30,6 +30,6 @@ export function originOf(name: string, endpoint: unknown): string {
 /** Returns the path of a Unix socket or a Windows pipe, or undefined for a TCP origin. */
 export function socketPathOf(origin: string): string | undefined {
   const path = LOCAL_ENDPOINT.exec(origin)?.[1];
-  // Node.js would take a path that reads as a number for a port.
+  // Node.js would mistake a numeric path for a port.
   return path === undefined || Number.isNaN(Number(path)) ? path : `./${path}`;
 }

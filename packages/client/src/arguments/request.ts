@@ -86,7 +86,7 @@ export function checkMessage(name: string, given: unknown, message: string, dept
   }
 }
 
-/** Like checkMessage(), but builds the names of the fields only once it has found a fault. */
+/** Like checkMessage(), but faster: builds the field names for the error message only after a check has failed. */
 export function checkRequest(given: unknown, message: string): void {
   try {
     checkMessage('', given, message);

@@ -77,7 +77,7 @@ function guarded(verify: Verify): Verify {
 }
 
 export interface Security extends ConnectionOptions {
-  /** A fault of the client's certificate, which explains why a server closes the connection. */
+  /** The reason why the client's certificate is unusable, if any. It explains why a server closes the connection. */
   readonly unfitness?: string | undefined;
   /** The common name of the client's certificate, which a server takes as the user. */
   readonly commonName?: string | undefined;
@@ -160,7 +160,10 @@ class FreshContext {
     return context;
   }
 
-  /** Pairs an option's content with its file or its name. Returns undefined for the forms that are left to Node.js, such as several keys. */
+  /**
+   * Returns a TLS option's content, with a file or option name for error messages. Returns undefined for forms that only Node.js validates,
+   * such as several keys.
+   */
   #named(option: keyof Files, value: unknown): TlsFile | undefined {
     const file = this.#files.find(([name]) => name === option)?.[1];
     const parts: readonly unknown[] = option === 'ca' && Array.isArray(value) ? value : [value];

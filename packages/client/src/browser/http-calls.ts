@@ -46,14 +46,14 @@ interface Exchange {
   readonly body: string;
   readonly isQuestion: boolean;
   readonly signal: AbortSignal;
-  /** Time until which the call waits for a rate limit, by the system clock. */
+  /** The call's deadline, in milliseconds of systemClock. A rate-limited call is retried only until then. */
   readonly endMs: number;
   /** Index of the endpoint used by the latest attempt. */
   position?: number;
 }
 
 const CALL_TIMEOUT_MS = 10_000;
-/** Pause at a rate limit. A member never asks for more, and a page of another origin cannot read `retry-after`. */
+/** Delay before retrying a rate-limited call. A member never asks for longer, and a cross-origin page cannot read `retry-after`. */
 const RATE_LIMIT_MS = 1_000;
 
 export class HttpCalls {

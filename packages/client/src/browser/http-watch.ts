@@ -58,7 +58,7 @@ class Inbox implements Subscriber {
     return batch;
   }
 
-  /** Subscribes if necessary, then waits until a batch arrives, the watch fails, or leave() is called. */
+  /** Subscribes if necessary, then waits until a batch arrives, the watch fails, or unsubscribe() is called. */
   wait(): Promise<void> {
     if (!this.#isSubscribed) this.#watches.add(this);
     this.#isSubscribed = true;

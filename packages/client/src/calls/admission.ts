@@ -1,15 +1,15 @@
 /**
- * Keeps to `callsMax`. A call beyond it waits for its turn, in order.
+ * Limits concurrent calls and streams to `callsMax`. Excess calls wait in a FIFO queue.
  *
- * A stream takes up a place but never waits, because a renewal must not queue behind a burst of calls. If streams take up every place, a
- * wait might never end, so the client refuses the next call or stream.
+ * A stream takes a slot but never waits, because a lease renewal must not queue behind a burst of calls. If streams take every slot, a wait
+ * might never end, so the client refuses the next call or stream.
  */
 import { GRPC_CODES } from '@quorate/proto';
 import type { CallFailure } from '../common/errors.js';
 import type { PendingCall } from './pending.js';
 
 interface Waiter {
-  /** Undefined once the call has been interrupted. */
+  /** Lets the waiting call proceed. Undefined once the call has been canceled or has timed out. */
   admit: (() => void) | undefined;
   next: Waiter | undefined;
 }
@@ -34,14 +34,14 @@ export class CallAdmission {
     return { grpcCode: GRPC_CODES.RESOURCE_EXHAUSTED, message, stage: 'unsent' };
   }
 
-  /** Takes a place for a call, if one is free. */
+  /** Takes a slot for a call, if one is free. */
   tryCall(): boolean {
     if (this.#calls + this.#streams >= this.#placesMax) return false;
     this.#calls += 1;
     return true;
   }
 
-  /** Resolves with true once the call has a place, or with false if it is interrupted first. */
+  /** Resolves with true once the call has a slot, or with false if it is interrupted first. */
   wait(call: PendingCall): Promise<boolean> {
     return new Promise((resolve) => {
       const waiter: Waiter = { admit: () => resolve(true), next: undefined };

@@ -1,7 +1,8 @@
 /**
  * Sends calls to an endpoint, and retries them when that is safe.
  *
- * api/store/retries.ts decides that. For all other failures, the error's `outcome` says whether the request may have been applied.
+ * api/store/retries.ts decides which failures are retried. For all other failures, the error's `outcome` says whether the request may have
+ * been applied.
  */
 
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
@@ -50,22 +51,25 @@ interface UnaryOptions extends CallOptions {
 }
 
 interface StreamOptions extends CallOptions {
-  /** Only a caller that opens its stream again may let it leave a silent member. */
+  /** Called when the member is unresponsive. Set it to abandon the stream only if the caller will reopen the stream. */
   readonly onSilence?: OnSilence | undefined;
 }
 
 export class Calls {
   readonly settings: Settings;
-  /** Returns the user of the `auth` option, or else the certificate's, unless a login in the call's metadata overrides that. */
+  /**
+   * Returns the user name from the `auth` option, or else from the client certificate, unless credentials in `metadata` override the
+   * certificate.
+   */
   readonly user: (metadata?: ReadonlyMap<string, string>) => string | undefined;
   readonly highWater: HighWater = new HighWater();
   readonly numbering: Numbering = new Numbering(systemClock);
   readonly watches: OwnWatches = new OwnWatches();
-  /** Undefined for a client with one endpoint. */
+  /** Sends writes directly to the leader. Undefined for a client with one endpoint. */
   readonly router: WriteRouter | undefined;
-  /** The origin of the last response to a read. Each change makes a new object. */
+  /** The connection and member that served the last read. The object is replaced whenever either changes. */
   readSource: { readonly connection: Connection; readonly memberId: bigint | undefined } | undefined;
-  /** Returns the reason why no member responds, if the client's owner knows it. */
+  /** Returns the reason why no member responds, if the code that created the client knows it. Used in error messages. */
   outage: (() => string | undefined) | undefined;
   hasMetVoter = false;
   hasAskedForFeatures = false;
@@ -76,7 +80,7 @@ export class Calls {
   readonly #closing = new AbortController();
   #isClosed = false;
   #learning: Promise<void> | undefined;
-  /** The request for a token needs no place. */
+  /** Enforces `callsMax`. Login requests are exempt. */
   readonly #admission: CallAdmission;
 
   constructor({ origins, security, auth, settings }: ClientConfig, leaseClock: LeaseClock) {
@@ -110,7 +114,7 @@ export class Calls {
     return new Backoff(this.settings, this.origins.length);
   }
 
-  /** Makes a unary call. `onSend` is called before each attempt, and learns whether an earlier one may have been applied. */
+  /** Makes a unary call. `onSend` is called before each attempt, with whether an earlier attempt may have been applied. */
   async call<Request, Response>(
     method: Method<Request, Response>,
     request: MessageInit<Request>,
@@ -135,7 +139,7 @@ export class Calls {
     const facts = this.#factsOf(options, isRepeatable, write);
     const onSilence = isAnywhere ? this.#onSilenceOf(facts, frame.length, options) : undefined;
     const router = isAnywhere && write !== undefined ? this.router : undefined;
-    /** The cluster that may have applied the write. After a restore, the same endpoints lead to another. */
+    /** Id of the cluster that may have applied the write. After a restore, the same endpoints lead to a different cluster. */
     let clusterId = 0n;
     try {
       for (;;) {
@@ -151,7 +155,8 @@ export class Calls {
           const send = (to: Connection): Promise<Response> => exchange(to, head, message, method.response);
           let response: Response | undefined;
           if (router !== undefined) {
-            // A write that cannot be repeated must not depend on a second member, and `metadata` may hold a login that is checked anew there.
+            // Use the preferred endpoint instead of the leader if the write cannot be retried, so that it depends on one member only, or if
+            // `metadata` may hold credentials, which the leader would verify again.
             const needsHome =
               write?.isRecognised !== true || metadata !== undefined || this.watches.maySee(method, request);
             response = await router.send(connection, call, needsHome, send);
@@ -211,7 +216,7 @@ export class Calls {
     }
   }
 
-  /** Makes one attempt to open a stream on a connection of its own, where no other call's bytes come first. */
+  /** Makes one attempt to open a stream on a dedicated connection, where it cannot queue behind other calls' data. */
   async streamApart<Request, Response>(
     method: Method<Request, Response>,
     options: Pick<CallOptions, 'metadata' | 'signal'>,
@@ -239,20 +244,20 @@ export class Calls {
     return this.#tokens.renew(refusal);
   }
 
-  /** See search.ts. */
+  /** Tries each endpoint once, and rejects if none is reachable. See search.ts. */
   async searchOnce(): Promise<void> {
     const call = this.#begin(this.settings.callTimeoutMs, undefined);
     const found = await call.within(this.#endpoints.any()).finally(() => this.#pending.delete(call));
     if (found === undefined) throw interrupted(call);
   }
 
-  /** Makes later calls go to another member, if they would go to this endpoint's. */
+  /** Makes later calls fail over to another member, if `endpoint` is the current endpoint. */
   avoid(endpoint: string): void {
     const connection = this.#endpoints.ready(endpoint);
     if (connection !== undefined) void this.#endpoints.avoid(connection);
   }
 
-  /** Asks whether the cluster recognises a repeated write. Concurrent callers share one request. `metadata` may hold a login. */
+  /** Asks whether the cluster deduplicates retried writes. Concurrent callers share one request. `metadata` may hold credentials. */
   learnFeatures(metadata?: CallOptions['metadata']): Promise<void> {
     this.hasAskedForFeatures = true;
     this.#learning ??= this.call(STATUS, { tickets: true }, metadata && { metadata })
@@ -294,7 +299,8 @@ export class Calls {
   #onSilenceOf(facts: CallFacts, requestBytes: number, { metadata }: CallOptions): OnSilence {
     let hasMoved = false;
     const move = (attempt: GrpcCall): void => {
-      // Over a very slow link, each attempt at a large request would look silent, and none would arrive.
+      // Fail a large request over only once. On a very slow link, every upload would look like an unresponsive member, and none would
+      // finish.
       const mayBeUploading = hasMoved && attempt.stage === 'sent' && requestBytes > LARGE_REQUEST_BYTES;
       if (mayBeUploading || !mayLeave(attempt.stage, facts)) return;
       hasMoved ||= attempt.stage === 'sent';
@@ -303,7 +309,7 @@ export class Calls {
     return (attempt) => {
       move(attempt);
       if (attempt.isOver || facts.write?.ticket === undefined || facts.write.isRecognised) return;
-      // A client's first write has yet to show whether it may be repeated, so the member that responds is asked.
+      // At its first write, the client does not know whether the cluster deduplicates retries. Ask a responsive member, then decide again.
       this.learnFeatures(metadata).then(
         () => move(attempt),
         () => undefined,
@@ -321,7 +327,10 @@ export class Calls {
       this.readSource = { connection, memberId };
   }
 
-  /** Returns the response to a serializable read. If its member lacks what the client has seen elsewhere, reads again, linearizably. */
+  /**
+   * Returns the response to a serializable read. If the member lags behind a revision that the client has seen, repeats the read
+   * linearizably.
+   */
   async #notBehind<Request, Response>(
     sent: Promise<Response>,
     connection: Connection,
@@ -349,7 +358,7 @@ export class Calls {
     return fresh;
   }
 
-  /** Resolves when the call may make its next attempt. Throws the call's error if there must be none. */
+  /** Resolves when the call may make its next attempt. Throws the call's error if the call must not be retried. */
   #prepareRetry(call: PendingCall, options: CallOptions, error: unknown, facts: CallFacts): Promise<void> {
     if (!(error instanceof AttemptFailure)) throw error;
     const { connection } = error;
@@ -366,21 +375,22 @@ export class Calls {
     const timedOut = failure.grpcCode === GRPC_CODES.DEADLINE_EXCEEDED;
     const moved =
       connection && (timedOut || isMemberUnfit(failure, facts)) ? this.#endpoints.avoid(connection) : undefined;
-    // A deadline that passes before the next attempt is sent says less than the attempt before, as it does during a pause.
+    // If the deadline passes before a retry is sent, report the previous attempt's error, which is more useful. A backoff does the same.
     if (timedOut && failure.stage === 'unsent' && call.lastError !== undefined) throw call.lastError;
     if (verdict === 'fail' || verdict === 'unknown') throw clientFailure;
-    // The refusal of a ticket is no news for the caller, so it does not become the call's last error.
+    // The server refused only the request id. That does not concern the caller, so resend without recording it as the last error.
     if (verdict === 'resend' && !isRenewed) return Promise.resolve();
     call.backoff ??= this.backoff();
     const backoffMs = isRenewed ? 0 : call.backoff.nextMs(connection === undefined || options.endpoint !== undefined);
-    // `retry-after` is rounded up, so a write in doubt tries sooner rather than leave its outcome unknown.
+    // A write with an unknown outcome ignores `retry-after`, which is rounded up. Retrying sooner may settle the outcome before the
+    // deadline.
     const askedMs = moved === undefined && facts.write?.isInDoubt !== true ? failure.retryAfterMs : undefined;
     const pauseMs = askedMs ?? backoffMs;
     if (pauseMs >= call.deadlineMs - performance.now()) throw clientFailure;
     return call.pause(pauseMs, clientFailure, moved);
   }
 
-  /** Returns the connection for a call that need not wait, either for a connection or for a token. */
+  /** Returns an open connection, or undefined if the call must first wait for a connection or an auth token. */
   #ready({ endpoint }: CallOptions): Connection | undefined {
     return this.#tokens.isKnown ? this.#endpoints.ready(endpoint) : undefined;
   }
@@ -427,13 +437,13 @@ export class Calls {
       connection.memberId = header?.memberId;
       return true;
     } catch (error) {
-      // A member that refuses only the token or the permission is sound.
+      // A member that only rejects the auth token, or denies permission, is healthy.
       const failure = error instanceof AttemptFailure ? error.failure : undefined;
       return failure?.stage === 'answered' && !isMemberUnfit(failure, this.#factsOf(NO_OPTIONS, true));
     }
   }
 
-  /** Makes one attempt at a request that the client needs for itself. */
+  /** Makes one attempt at an internal request: a login or a status request. */
   async #ask<Request, Response>(
     connection: Connection,
     method: Method<Request, Response>,

@@ -12,13 +12,13 @@ export class HighWater {
       this.mark = header;
   }
 
-  /** Takes the header of a linearizable read that began at the mark `from`. Its revision is lower only after a restore. */
+  /** Resets `highest` to the header of a linearizable read, if it still equals `from`. This lowers the revision only after a restore. */
   correct(from: ResponseHeader, header: ResponseHeader | undefined): void {
     if (this.mark === from) this.mark = header;
   }
 }
 
-/** Returns whether a response comes from another member of the same cluster, which has not reached the mark. */
+/** Returns whether a response comes from another member of the same cluster, which has not reached the revision of `highest`. */
 export function isBehind(header: ResponseHeader | undefined, mark: ResponseHeader): boolean {
   if (header === undefined || header.revision >= mark.revision) return false;
   return header.clusterId === mark.clusterId && header.memberId !== mark.memberId;

@@ -1,10 +1,13 @@
-/** Finds the leader among a client's endpoints. No other address is dialed, because the members' own may mean something else here. */
+/**
+ * Finds the leader among a client's endpoints. Members' advertised addresses are not dialed: on the client's network they may lead
+ * elsewhere.
+ */
 import type { FoundLeader } from '@quorate/api/store/leader-route';
 import type { StatusResponse } from '@quorate/proto';
 import type { Connection } from '../transport/connection.js';
 import { afterListening } from '../transport/patience.js';
 
-/** The leader is too far away if its status takes longer than this many times the home's, plus NOISE_MS. */
+/** The leader is too far away if its status request takes longer than this multiple of the preferred endpoint's latency, plus NOISE_MS. */
 const FARTHER_MAX = 1.5;
 const NOISE_MS = 10;
 /** A search keeps the process alive, so it ends after this time plus the round trips of a handshake and a request. */
@@ -14,7 +17,7 @@ const ROUND_TRIPS_MAX = 6;
 export interface SearchOwner {
   readonly origins: readonly string[];
   dial(origin: string): Connection;
-  /** Resolves with undefined if the member refuses or does not respond. */
+  /** Requests the member's status. Resolves with undefined if the member refuses or does not respond. */
   status(connection: Connection): Promise<StatusResponse | undefined>;
 }
 
@@ -22,7 +25,7 @@ export async function findLeader(owner: SearchOwner, home: Connection): Promise<
   const { status: known, tookMs: homeMs } = await timedStatus(owner, home);
   if (known === undefined || known.leader === 0n || !home.isOpen) return undefined;
   if (known.header?.memberId === known.leader) return { link: home, term: known.raftTerm };
-  // Under another scheme the client may be another user, as with a certificate or a Unix socket.
+  // Dial only endpoints with the same URL scheme. With another (TLS certificate, Unix socket), the client may count as a different user.
   const dialed = owner.origins
     .filter((origin) => origin !== home.origin && schemeOf(origin) === schemeOf(home.origin))
     .map((origin) => owner.dial(origin));
@@ -52,7 +55,9 @@ async function timedStatus(
   return { status: await owner.status(connection), tookMs: performance.now() - begunMs };
 }
 
-/** An endpoint may belong to a restored or a second cluster, whose members can have the same ids. */
+/**
+ * Returns whether `other` is the leader that `preferred` reports. The member id is not enough: a restored or second cluster can reuse ids.
+ */
 function isLeaderOf(home: StatusResponse, other: StatusResponse | undefined): boolean {
   if (other?.header?.memberId !== home.leader || other.header.clusterId !== home.header?.clusterId) return false;
   return other.leader === home.leader && other.raftTerm === home.raftTerm && other.raftIndex >= home.raftIndex;

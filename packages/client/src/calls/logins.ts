@@ -2,7 +2,8 @@
  * Logs a client in, and decides what a refused password means.
  *
  * A password changes in two places, the cluster and the application's secret, and never in both at once. So once a password function has
- * worked, its failure counts as an outage, which calls, watches and recipes wait out. Any other refused password fails its calls.
+ * worked, a failed login is a transient error: calls, watches and recipes (locks, queues) keep retrying. Any other refused password fails
+ * the calls.
  */
 import { systemClock } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common/backoff';
@@ -52,12 +53,12 @@ export class Logins {
     return token;
   }
 
-  /** Notes a password that is wrong or missing, and returns the error for the calls that wait. */
+  /** Records a wrong or missing password, delays the next login, and returns the error for the waiting calls. */
   #failed(cause: unknown): unknown {
     this.#dueMs = performance.now() + backoffMs(this.#failures++, PAUSE_MS, PAUSE_MS_MAX);
     if (!this.#hasWorked || typeof this.#login.password === 'string' || this.#limits.signal.aborted) return cause;
     const message = `the user ${JSON.stringify(this.#login.user)} waits for a valid password: ${messageOf(cause)}`;
-    // A program that only watches has no call that could report this.
+    // Emit a warning, because a program that only watches has no failing call to report the bad password.
     if (this.#failures === 1) process.emitWarning(message, { code: 'QUORATE_BACKGROUND' });
     return new AttemptFailure({ grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'unsent' }, undefined);
   }

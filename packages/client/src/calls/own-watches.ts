@@ -1,6 +1,7 @@
 /**
- * The ranges that a client watches. A write to one of them goes through the watch's member, which sends the event with the response. A
- * follower learns of a commit later than the leader's client does, so a cache would lack the client's own write for longer.
+ * Tracks the key ranges that a client watches. A write to a watched key goes through the watch's member, which sends the event with the
+ * response. If it went directly to the leader, the response would arrive before a follower's event, and a cache would miss the client's own
+ * write for longer.
  */
 import type { KeyRange } from '@quorate/api';
 import { overlaps, type Span, spanOf } from '@quorate/api/arguments/key-order';
@@ -9,13 +10,13 @@ import { partsOf } from '@quorate/proto/txn-parts';
 
 const { Put, DeleteRange, Txn } = SERVICES['etcdserverpb.KV'];
 const { LeaseRevoke } = SERVICES['etcdserverpb.Lease'];
-/** With more watches, every key counts as watched, because each write would be compared with all of them. */
+/** Above this number of watches, every key counts as watched, to avoid comparing each write with every range. */
 const COMPARED_MAX = 64;
 
 export class OwnWatches {
   readonly #spans = new Set<Span>();
 
-  /** Returns the function that removes the range again. */
+  /** Adds a watched range, and returns a function that removes it. */
   add(range: KeyRange): () => void {
     const span = spanOf(range);
     this.#spans.add(span);

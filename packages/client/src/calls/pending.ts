@@ -1,5 +1,5 @@
 /**
- * The calls under way, with their deadlines and signals.
+ * The calls in flight, with their deadlines and signals.
  *
  * All calls share one timer, which is set for the earliest deadline and is left running when that call ends. Calls with the same signal
  * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
@@ -14,7 +14,7 @@ import { canceledBy } from '../transport/cancellation.js';
 import type { CallLimits, Interruptible } from '../transport/grpc-call.js';
 import { afterPolling } from '../transport/patience.js';
 
-/** A call over all its attempts. */
+/** The state of one call, shared by all of its attempts. */
 export class PendingCall implements CallLimits {
   deadlineMs: number;
   readonly signal: AbortSignal | undefined;
@@ -22,10 +22,10 @@ export class PendingCall implements CallLimits {
   index = 0;
   /** The reason why the call must end: its deadline, its signal, or the closing of the client. */
   interruption: CallFailure | undefined;
-  /** State of the retries, from the first failure on. */
+  /** Retry backoff, created at the first failure. */
   backoff: Backoff | undefined;
   tokenRenewals = 0;
-  /** The error of the last attempt that was followed by another. */
+  /** The error of the last attempt that was retried. */
   lastError: Error | undefined;
   onProgress: OnProgress | undefined;
   readonly #timeoutMs: number;
@@ -43,7 +43,7 @@ export class PendingCall implements CallLimits {
     if (interruption !== undefined) work.cancel(interruption.grpcCode, interruption.message, interruption.cause);
   }
 
-  /** Makes the timeout count only the time without progress. */
+  /** Turns the timeout into an idle timeout: each transferred byte restarts it. */
   bePatient(onProgress: OnProgress): void {
     this.onProgress = whenFurther((bytes) => {
       this.deadlineMs = performance.now() + this.#timeoutMs;
@@ -73,7 +73,7 @@ export class PendingCall implements CallLimits {
     });
   }
 
-  /** Resolves after the delay, or once `moved` gives true. Rejects with `lastError` as soon as the call is interrupted. */
+  /** Resolves after the delay, or once `failedOver` resolves with true. Rejects with `lastError` as soon as the call is interrupted. */
   pause(pauseMs: number, lastError: Error, moved?: Promise<boolean>): Promise<void> {
     this.lastError = lastError;
     return new Promise((resolve, reject) => {
@@ -112,7 +112,9 @@ export class PendingCalls {
   #timer: NodeJS.Timeout | undefined;
   /** Time for which the timer is set, in milliseconds of performance.now(). */
   #timerMs = Infinity;
-  /** The function that set the timer. A fake timer of a program's test never fires once the real function is back. */
+  /**
+   * The setTimeout() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
+   */
   #setBy: unknown;
   readonly #idle: (() => void)[] = [];
 
@@ -176,22 +178,24 @@ export class PendingCalls {
     const timerMs = Math.min(deadlineMs, nowMs + DURATION_MAX_MS - 1);
     this.#timerMs = timerMs;
     this.#timer = setTimeout(() => this.#ring(timerMs), Math.max(1, Math.ceil(timerMs - nowMs)));
-    // A pending call keeps the process alive through its socket, or through the timer of its pause.
+    // A pending call keeps the process alive through its socket, or through its backoff timer.
     this.#timer.unref();
   }
 
-  /** Ends the calls that are due, but first lets the sockets be read: a response may have arrived while the process was busy. */
+  /**
+   * Fails the calls whose deadline has passed, but only after the next I/O poll: a response may have arrived while the process was busy.
+   */
   #ring(timerMs: number): void {
     const dueMs = Math.max(timerMs, performance.now());
     afterPolling(() => {
       for (const call of this.#calls.filter(({ deadlineMs }) => deadlineMs <= dueMs)) call.expire();
-      // A call that was due may just have made progress, and then needs the timer again.
+      // Progress during the poll may have extended an overdue call's deadline, so set the timer again.
       this.#expectNext(dueMs);
     });
     this.#expectNext(dueMs);
   }
 
-  /** Sets the timer anew, for the earliest deadline after `afterMs`. */
+  /** Resets the timer to the earliest deadline after `afterMs`. */
   #expectNext(afterMs: number): void {
     let nextMs = Infinity;
     for (const { deadlineMs } of this.#calls) if (deadlineMs > afterMs) nextMs = Math.min(nextMs, deadlineMs);

@@ -37,15 +37,15 @@ export function isRead(method: Pick<AnyMethod, 'path'>, request: unknown): boole
   return READS.has(method.path);
 }
 
-/** Whether a learner refuses the request. */
+/** Returns whether only a voting member serves the request. A learner would refuse it. */
 export function needsVoter({ path }: Pick<AnyMethod, 'path'>, request: unknown): boolean {
   if (path === '/etcdserverpb.KV/Range') return (request as MessageInit<RangeRequest>).serializable !== true;
   return path !== '/etcdserverpb.Maintenance/Status';
 }
 
-/** A read that a member serves from its own state. */
+/** A serializable read, which a member serves from its local state. */
 export interface LocalRead {
-  /** The revision that it names, or 0 for the newest. */
+  /** The requested revision, or 0 for the latest. */
   readonly revision: number;
   linearizable(): object;
 }

@@ -1,11 +1,11 @@
-/** Repeats the start of a stream. A stream reports a refusal only when it is read, so Calls cannot repeat it like a call. */
+/** Retries opening a stream. A stream reports a server error only when it is read, so Calls cannot retry it like a unary call. */
 import type { CallOptions } from '../arguments/options.js';
 import { ClientError } from '../common/errors.js';
 import { pause } from '../transport/backoff.js';
 import { Cancellation } from '../transport/cancellation.js';
 import type { Calls } from './calls.js';
 
-/** Repeats `attempt` until the deadline, after an outdated token and after each error that `mayPass` accepts. */
+/** Retries `attempt` until the deadline, after an expired auth token and after each error that `isRetryable` accepts. */
 export async function reopening<Result>(
   calls: Calls,
   options: CallOptions,

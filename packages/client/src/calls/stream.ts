@@ -16,7 +16,7 @@ export interface StreamOwner<Request, Response> {
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;
   readonly isRead: boolean;
-  /** See CallFailure.expectsVoter. */
+  /** Whether a learner's refusal counts as transient. See CallFailure.expectsVoter. */
   readonly expectsVoter: boolean;
   /** Called once, when the stream has ended. */
   readonly onClose: (failure: CallFailure | undefined) => void;

@@ -3,7 +3,7 @@ import { systemClock } from '@quorate/api';
 import { needsNewToken, type RefusalCode } from '@quorate/proto/refusals';
 import type { Connection } from '../transport/connection.js';
 
-/** Milliseconds over which refresh() spreads the logins, because all clients meet a new leader at once. */
+/** Maximum random delay of refresh()'s login. Without it, all clients would log in at once after a leader change. */
 const REFRESH_SPREAD_MS = 60_000;
 
 /** An auth token, or undefined if authentication is not in use. */
@@ -45,8 +45,8 @@ export class Tokens {
   }
 
   /**
-   * Replaces, in the background, a token that only some members refuse. Use extends a token only at the member that sees it, so an old token
-   * stays valid at the client's home, and a new leader would refuse it for good.
+   * Replaces, in the background, a token that only some members refuse. Using a token extends its life only at the member that receives it,
+   * so an old token stays valid at the preferred endpoint while a new leader would always refuse it.
    */
   refresh(error: RefusalCode, home: () => Connection | undefined): void {
     if (this.#fetch === undefined || !needsNewToken(error)) return;

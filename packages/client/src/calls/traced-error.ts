@@ -6,7 +6,7 @@
  */
 import { type CallFailure, type ClientError, clientError } from '../common/errors.js';
 
-/** Frames that the client and the store may put above the caller's. They would use up the default limit of 10. */
+/** Number of stack frames that the client and the store may put above the caller's. They would use up the default limit of 10. */
 const OWN_FRAMES_MAX = 20;
 
 export function tracedError(failure: CallFailure, isRead: boolean, endpoint?: string): ClientError {

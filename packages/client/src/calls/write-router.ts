@@ -1,4 +1,7 @@
-/** Runs the LeaderRoute of @quorate/api over connections. Each home connection has a route of its own, because it may reach another cluster. */
+/**
+ * Sends writes directly to the leader, using the LeaderRoute of @quorate/api. Each connection to the preferred endpoint gets a new route,
+ * because it may reach a different cluster.
+ */
 import { systemClock } from '@quorate/api';
 import { LeaderRoute } from '@quorate/api/store/leader-route';
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
@@ -10,13 +13,15 @@ import { findLeader, type SearchOwner } from './leader-search.js';
 import type { PendingCall } from './pending.js';
 import { AttemptFailure } from './unary.js';
 
-/** Milliseconds for which a write's revision counts. Behind a proxy, a cluster can start empty while the home connection stays open. */
+/**
+ * Milliseconds for which the last write's revision is trusted. Behind a proxy, a cluster can restart empty while the connection stays open.
+ */
 const WRITTEN_MS = 5_000;
 
 interface Home {
   readonly connection: Connection;
   readonly route: LeaderRoute<Connection>;
-  /** The header of the leader's last response, and its time. */
+  /** The header of the leader's latest write response, and the time of its arrival. */
   written: ResponseHeader | undefined;
   writtenMs: number;
 }
@@ -64,14 +69,17 @@ export class WriteRouter {
     this.#home?.route.stayHome();
   }
 
-  /** A client that reads serializably counts on its home when the quorum is lost, so the home must have all of its writes by then. */
+  /**
+   * Stops sending writes directly to the leader. A client with serializable reads relies on its preferred endpoint after a loss of quorum,
+   * so that member must already have all of the client's writes.
+   */
   stayHomeForGood(): void {
     this.#staysHome = true;
   }
 
   /**
-   * Remembers the last write at the leader, which the home may have yet to apply. The returned function gives that write's revision, or 0 if
-   * the revision may mean nothing to the member that has sent `header`.
+   * Captures the last write sent directly to the leader, which the preferred endpoint may not have applied yet. The returned function gives
+   * that write's revision, or 0 if the member that sent `header` may have a different history.
    */
   lastWrite(): (header: ResponseHeader | undefined) => number {
     const { connection, written, writtenMs = 0 } = this.#home ?? {};
@@ -95,7 +103,8 @@ export class WriteRouter {
       find: () => findLeader(this.#search, connection).catch(() => undefined),
       leads: async (link) => {
         const status = await this.#search.status(connection);
-        // A home that refuses, as under overload, says nothing against the leader. One that is gone can never report a new leader.
+        // If the preferred endpoint refuses the request (overload, say), keep the leader. If its connection has closed, drop the leader,
+        // because no leader change could be reported.
         return status === undefined ? connection.isOpen : status.leader === link.memberId;
       },
       retire: (link) => link.retire(),
@@ -107,7 +116,7 @@ export class WriteRouter {
     return this.#home;
   }
 
-  /** Only numbered writes take these connections, so closing a silent one fails no call. */
+  /** Opens a connection to a possible leader. It is closed if unresponsive, which fails no call: it carries only deduplicated writes. */
   #dial(origin: string): Connection {
     const plan = { dials: this.#dials++, addressMs: undefined };
     const connection: Connection = new Connection(origin, plan, this.#owner, () => connection.destroy());
@@ -124,15 +133,15 @@ function see(home: Home, link: Connection, header: ResponseHeader | undefined): 
     link.memberId = header.memberId;
     return;
   }
-  // A proxy may pass each request to another member.
+  // Drop the route if a different member responded: a proxy may send each request to another member.
   if (header.memberId !== link.memberId) home.route.drop(link);
   if (header.revision >= (home.written?.revision ?? 0)) home.written = header;
   home.writtenMs = performance.now();
 }
 
 /**
- * Leaves a leader whose failure the home might not have, because limits, settings and health differ between members. Returns true if the
- * leader has refused the write, which the home may then try at once.
+ * Drops the route to the leader after an error that the preferred endpoint might not give, because members differ in limits, settings and
+ * health. Returns true if the leader refused the write, so that it can be retried at once.
  */
 function leaveAfter({ route }: Home, error: unknown): boolean {
   if (!(error instanceof AttemptFailure)) return false;

@@ -24,9 +24,9 @@ export class ClusterGuard {
   }
 
   /**
-   * Takes the response that confirms a resumed watch, and resolves with the watch's error if the store's revision has gone back. A container
-   * without a volume starts empty under its old cluster id. A member that merely lags looks the same, until a linearizable read. If that
-   * read fails, the result is `unknown`, and the watch must resume again.
+   * Checks the `created` response of a resumed watch, and resolves with an error if the store's revision has gone backwards. That happens
+   * when a container without a volume restarts empty under its old cluster id. A linearizable read distinguishes this from a lagging
+   * member. If that read fails, the result is `unknown`, and the watch must resume again.
    */
   async rewindOf(
     { header }: WatchResponse,

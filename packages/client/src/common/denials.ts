@@ -1,4 +1,6 @@
-/** Adds the user and the keys to a denial. A server cannot, because etcd's clients recognise the error by its exact text. */
+/**
+ * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the error by its exact text.
+ */
 import { textOf } from '@quorate/api/arguments/values';
 import { partsOf, type TxnPart } from '@quorate/proto/txn-parts';
 import { ClientError } from './errors.js';
@@ -6,7 +8,7 @@ import { ClientError } from './errors.js';
 const KEYS_MAX = 5;
 const KEY_BYTES_MAX = 100;
 
-/** Returns `error`, with a longer message if it is a denial. `request` is any message of etcd's API. */
+/** Returns `error`, with a longer message if it is "permission denied". `request` is any message of etcd's API. */
 export function explainDenial(error: unknown, user: string | undefined, request: object): unknown {
   if (!(error instanceof ClientError) || error.refusal !== 'PermissionDenied') return error;
   const keys = [...new Set([request, ...partsOf(request)].flatMap(keysOf))];

@@ -47,7 +47,10 @@ export class ClientError extends StoreError {
   }
 }
 
-/** The refusal of a new or replaced member that has yet to catch up. A program that knows only a learner gets the plain error, and does not wait. */
+/**
+ * A transient error from a new or replaced member that is still a learner. A client that has only ever reached a learner gets a plain
+ * ClientError, and does not retry.
+ */
 class JoiningError extends ClientError {
   override readonly code: AnyErrorCode = 'unavailable';
 }

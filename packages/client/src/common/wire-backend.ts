@@ -38,7 +38,10 @@ import { bufferOf, keyValueOf, txnResultOf } from './results.js';
 const KV = SERVICES['etcdserverpb.KV'];
 const LEASE = SERVICES['etcdserverpb.Lease'];
 const MAINTENANCE = SERVICES['etcdserverpb.Maintenance'];
-/** Largest value of a Put request to etcd, which ignores `omit_prev` and returns the previous value, which is usually as large as the new one. */
+/**
+ * Largest value that is sent to etcd as a Put request. etcd ignores `omit_prev` and returns the previous value, which is usually just as
+ * large.
+ */
 const PUT_BYTES_MAX = 1024;
 
 export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callTimeoutMs'> {
@@ -46,7 +49,7 @@ export interface Wire extends Pick<Backend, 'name' | 'leases' | 'watch' | 'callT
   readonly dispatch?: Backend['dispatch'];
   /** @internal */
   readSource?(): unknown;
-  /** Whether the response to a put can carry any previous value. Without it, puts travel as transactions. */
+  /** Whether `messageBytesMax` allows a put's response with a previous value of any size. If not, puts are sent as transactions. */
   readonly takesAnyValue?: boolean;
   /** Whether the server is known to have Quorate's extensions. */
   readonly isQuorate?: boolean;
@@ -68,7 +71,10 @@ export class WireBackend implements Backend {
   readonly dispatch: Backend['dispatch'];
   readonly #wire: Wire;
   readonly #closed = new AbortController();
-  /** Whether the server refuses its status. etcd may give it only to root, and the host of a shared directory has none. */
+  /**
+   * Whether the server refuses status requests. etcd may allow them only for root, and the process that hosts a shared data directory has
+   * no status.
+   */
   #isStatusRefused = false;
 
   constructor(wire: Wire) {
@@ -121,8 +127,9 @@ export class WireBackend implements Backend {
 
   async txn(request: MessageInit<TxnRequest>, options: CallOptions): Promise<TxnResult> {
     if (hasOperations(request)) return txnResultOf(await this.#wire.call(KV.Txn, request, options));
-    // A member would respond from its own state, which may lag. One linearizable range makes it ask for a quorum. Without a condition,
-    // no key is known that the user may read. A nested transaction needs no permission, and goes through the log.
+    // A member evaluates a transaction without operations on its local state, which may be stale. Add a linearizable range to force a
+    // quorum read. Without a condition, no readable key is known, so add a nested transaction, which needs no permission and goes through
+    // the log.
     const key = request.compare?.[0]?.key;
     const failure = [key === undefined ? { requestTxn: {} } : { requestRange: { key, countOnly: true } }];
     return { ...txnResultOf(await this.#wire.call(KV.Txn, { ...request, failure }, options)), results: [] };
@@ -145,7 +152,8 @@ export class WireBackend implements Backend {
     const revision = header?.revision ?? 0;
     if (!isRepeated || prevKv !== undefined)
       return { revision, created: (prevKv?.version ?? 0) === 0, previous: undefined };
-    // In a rolling upgrade, one member may omit the pair, and a member of 0.7.0 then responds to the repetition as if the key were new.
+    // Read the key to learn whether the retried put created it. In a rolling upgrade, one member may omit the previous key-value pair, and
+    // a 0.7.0 member then responds to the retry as if the key were new.
     const createdAt = async (at: number): Promise<number> =>
       (await this.range({ key: put.key, keysOnly: true, revision: at }, left())).keyValues[0]?.createRevision ??
       Infinity;

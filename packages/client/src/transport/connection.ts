@@ -1,5 +1,5 @@
 /**
- * An HTTP/2 connection with an endpoint: the socket and its life, from the preface to the close.
+ * An HTTP/2 connection with an endpoint: the socket and its lifecycle, from the preface to the close.
  *
  * No request is sent until the server's SETTINGS frame arrives. If the endpoint turns out not to speak HTTP/2, every request can therefore
  * be retried safely at another endpoint. An open connection keeps the process alive only while it has calls.
@@ -38,10 +38,10 @@ const UNWRITTEN_BYTES_MAX = 1024 * 1024;
 const CONNECTION_CALLS_MAX = (STREAM_ID_MAX + 1) / 2;
 /** Milliseconds without a write after which the connection reads its socket before it sends a request. */
 const STALE_MS = 100;
-/** Number of new calls that are written without waiting for the end of the turn. */
+/** Number of new calls that are written without waiting for the end of the event-loop iteration. */
 const BATCH_CALLS = 32;
 
-/** Share of the server's streams that lasting calls may take. The rest stays free, because a watch may wait for another call. */
+/** Fraction of the server's stream limit that long-lived calls may use. The rest stays free, because a watch may depend on another call. */
 const LASTING_SHARE = 0.75;
 
 const POOL = new OutputPool();
@@ -71,7 +71,7 @@ export class Connection implements Carrier {
   readonly origin: string;
   /** The member that has responded last on this connection. */
   memberId: bigint | undefined;
-  /** Whether a call has failed here that another member might have served. */
+  /** Whether a call has failed on this connection with an error that another member might not give. */
   isAvoided = false;
   /** Resolves when requests can be sent. Rejects after the connect timeout. */
   readonly ready: Promise<void>;
@@ -86,7 +86,7 @@ export class Connection implements Carrier {
   readonly #reader: FrameReader;
   readonly #heartbeat: Heartbeat;
   readonly #silence: Silence;
-  /** Undefined if the client has no other member to go to. */
+  /** Called when the member stops responding. Undefined if the client has no other member to fail over to. */
   readonly #onSilence: (() => void) | undefined;
   #ticker: NodeJS.Timeout | undefined;
   /** Number of calls that wait for a response. */
@@ -98,11 +98,14 @@ export class Connection implements Carrier {
   #callsLeft: number;
   /** Number of calls started since the last write. */
   #newCalls = 0;
-  /** Whether one of those calls has a signal. It waits for the end of the turn, because a chain of abort listeners may be under way. */
+  /**
+   * Whether a new call has an abort signal. If so, nothing is written before the event-loop iteration ends, because a chain of abort
+   * listeners may still cancel the call.
+   */
   #hasNewSignal = false;
   #isFlushing = false;
   #bytesRead = 0;
-  /** Time of the last flush at the end of a turn, in milliseconds of performance.now(). */
+  /** Time of the last flush at the end of an event-loop iteration, in milliseconds of performance.now(). */
   #flushedMs = 0;
   /** Whether a call has queued something while a write was being filled, which an abort listener can cause. */
   #isWoken = false;
@@ -166,13 +169,13 @@ export class Connection implements Carrier {
     return this.#state === 'open' && !this.isCrowded;
   }
 
-  /** True if the connection would accept new calls, but for its many lasting ones. */
+  /** True if the connection refuses new calls only because it has too many long-lived ones. */
   get isCrowded(): boolean {
     const count = this.#lastingCount;
     return count > 0 && count + 1 > this.#sender.streamsMax * LASTING_SHARE && this.#state === 'open';
   }
 
-  /** True from an unanswered ping until the next byte. New calls are not written then, so that they can still go elsewhere. */
+  /** True from a ping's timeout until the next byte arrives. New calls stay queued meanwhile, so that they can still fail over. */
   get isSilent(): boolean {
     return this.#silence.isSilent && this.#state !== 'closed';
   }
@@ -194,7 +197,7 @@ export class Connection implements Carrier {
     if (this.#callCount === 0) this.destroy();
   }
 
-  /** Lets each call decide whether it goes to another member. */
+  /** Lets each call decide whether to fail over to another member. */
   offerToLeave(): void {
     for (const call of this.#sender.all()) if (!call.isOver) call.request.onSilence?.(call);
   }
@@ -270,7 +273,8 @@ export class Connection implements Carrier {
   #newHeartbeat(origin: string): Heartbeat {
     const owner: HeartbeatOwner = {
       bytesRead: () => this.#bytesRead,
-      // A write that is stuck keeps the process alive, even after its call has ended. A silent connection is closed in the end.
+      // Unwritten data counts, because a stuck write keeps the process alive after its call has ended. A pending ping counts, so that an
+      // unresponsive connection is eventually closed.
       isBusy: () => this.#callCount > 0 || this.#socket.writableLength > 0 || this.#silence.isPinged,
       ping: () => this.#silence.ping(),
       giveUp: () => this.#fail(new Error(`${origin} no longer responds`)),
@@ -350,7 +354,10 @@ export class Connection implements Carrier {
     if (this.#sender.hasWork) this.#output.schedule();
   }
 
-  /** The server may have left while this process was busy. A request that was still queued can be retried, and a written one cannot. */
+  /**
+   * Flushes, but after a pause first polls the socket: the server may have disconnected while this process was busy. A queued request can
+   * then be retried, and a written one cannot.
+   */
   readonly #flushWhenCurrent = (): void => {
     if (performance.now() - this.#flushedMs > STALE_MS) afterPolling(this.#flush);
     else this.#flush();

@@ -18,7 +18,7 @@ export interface Dialed {
 export interface DialPlan {
   /** Number of earlier connections to the origin. */
   readonly dials: number;
-  /** Milliseconds for each of a name's addresses but the last. Default: that of Node.js. */
+  /** Connect timeout for each of a host name's IP addresses except the last. Default: that of Node.js. */
   readonly addressMs: number | undefined;
 }
 

@@ -1,13 +1,13 @@
 /**
- * The connections to one address. A new connection is opened when the others are lost or crowded.
+ * The connections to one address. A new connection is opened when the others are lost or saturated with long-lived calls.
  *
- * An address is not a member: behind a balancer, or under a name with changing addresses, the next connection may reach another one. So
- * redial() looks for a sound member at the same address.
+ * An address is not a member: behind a load balancer, or under a name with changing addresses, the next connection may reach another one.
+ * So redial() looks for a healthy member at the same address.
  */
 import { backoffMs, jittered } from '@quorate/api/common/backoff';
 import { Connection, type ConnectionOwner } from './connection.js';
 
-/** Least time between two redials. It doubles while redials follow each other, so that a lone server in trouble gets no storm. */
+/** Minimum time between two redials. It doubles with consecutive redials, to spare a single struggling server a reconnection storm. */
 const REDIAL_MS = 125;
 const REDIAL_MS_MAX = 2_000;
 
@@ -25,13 +25,13 @@ export class Endpoint {
   readonly #dialed = new Set<Connection>();
   #opening: Promise<Connection> | undefined;
   #dials = 0;
-  /** Number of dials since one has succeeded. */
+  /** Number of connection attempts since the last successful one. */
   #vainDials = 0;
   #redials = 0;
   #redialDueMs = 0;
   #isClosed = false;
 
-  /** Without `onSilence`, the connections do not look for silence. */
+  /** Without `onUnresponsive`, the connections do not run their UnresponsiveDetector. */
   constructor(origin: string, owner: ConnectionOwner, onSilence?: OnSilence) {
     this.origin = origin;
     this.#owner = owner;
@@ -40,7 +40,7 @@ export class Endpoint {
 
   /** An open connection, if there is one. */
   get ready(): Connection | undefined {
-    // A connection that was crowded may have room again.
+    // A connection that was saturated may have free streams again.
     if (this.#current?.isOpen !== true) this.#current = [...this.#used].find(({ isOpen }) => isOpen);
     return this.#current;
   }
@@ -49,7 +49,7 @@ export class Endpoint {
     return [...this.#used].some(({ isSilent, isRetired }) => isSilent && !isRetired);
   }
 
-  /** Offers the calls of a silent member to move. A connection with only quiet watches has yet to notice the silence, and moves too. */
+  /** Lets the calls on an unresponsive member fail over. This includes connections with only idle watches, which have not noticed yet. */
   offerToLeave(): void {
     const { isSilent } = this;
     const left = [...this.#used].filter(({ isRetired }) => isSilent || isRetired);
@@ -68,7 +68,7 @@ export class Endpoint {
     return this.#opening;
   }
 
-  /** Opens a connection that no other call will get. The caller must retire it. */
+  /** Opens a connection that is not shared with other calls. The caller must call retire() on it. */
   apart(): Promise<Connection> {
     return this.#dial();
   }
@@ -79,7 +79,8 @@ export class Endpoint {
     if (old === undefined || !this.#takeRedial()) return false;
     const fresh = await this.#dial().catch(() => undefined);
     if (fresh === undefined) return false;
-    // The old connection stays until the new one has had a response, because a full member accepts a connection and refuses its requests.
+    // The old connection stays until the new one has had a response, because a member at its connection limit accepts a connection and
+    // refuses its requests.
     if (!(await this.#owner.probe(fresh)) || !isBetter(fresh, old)) {
       fresh.destroy();
       return false;
@@ -108,7 +109,8 @@ export class Endpoint {
 
   async #dial(): Promise<Connection> {
     if (this.#isClosed) throw new Error('the client is closed');
-    // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a more patient second dial.
+    // Node.js gives up on an address after 250 ms if the name has another, so a distant member needs a longer timeout on every second
+    // attempt.
     const addressMs = this.#vainDials++ % 2 === 1 ? Math.ceil(this.#owner.settings.connectTimeoutMs / 2) : undefined;
     const connection = new Connection(this.origin, { dials: this.#dials++, addressMs }, this.#owner, this.#onSilence);
     this.#dialed.add(connection);

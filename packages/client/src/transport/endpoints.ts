@@ -1,4 +1,7 @@
-/** Endpoint failover. All calls use the same endpoint until it fails or is silent. Concurrent calls share one search for a reachable endpoint. */
+/**
+ * Endpoint failover. All calls use the same endpoint until it fails or stops responding. Concurrent calls share one search for a reachable
+ * endpoint.
+ */
 import { messageOf } from '@quorate/api/common/errors';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Connection, ConnectionOwner } from './connection.js';
@@ -13,7 +16,7 @@ export class Endpoints {
   readonly #listed: readonly Endpoint[];
   /** Endpoints that are not in the configured list. A call can name such an endpoint in its `endpoint` option. */
   readonly #others = new Map<string, Endpoint>();
-  /** Whether a call can reach another member. A lone Unix socket leads to one process. */
+  /** Whether failover is possible. It is not with a single Unix socket, which always leads to the same process. */
   readonly #canMove: boolean;
   #current: Endpoint;
   #search: Promise<Connection> | undefined;
@@ -48,7 +51,7 @@ export class Endpoints {
     return this.#search;
   }
 
-  /** See Endpoint.apart(). */
+  /** Opens an unshared connection to the current endpoint. See Endpoint.openDedicated(). */
   apart(): Promise<Connection> {
     return this.#current.apart();
   }
@@ -64,8 +67,8 @@ export class Endpoints {
   }
 
   /**
-   * Sends later calls to the next endpoint that is not silent, if they would go to this connection's. If the member there has failed too,
-   * as a lone endpoint's has, that endpoint dials again. Resolves with true if it has then found another member.
+   * Fails over to the next responsive endpoint, if `connection` belongs to the current one. If that endpoint has failed too, as is always
+   * so with a single endpoint, redials it. Resolves with true if the redial reached another member.
    */
   async avoid(connection: Connection): Promise<boolean> {
     connection.isAvoided = true;
@@ -88,7 +91,7 @@ export class Endpoints {
     return [...this.#listed.slice(at), ...this.#listed.slice(0, at)];
   }
 
-  /** Moves the calls of a silent member, once another member can take them. A failed search is repeated with the silence's next report. */
+  /** Fails over the calls of an unresponsive member, if another is reachable. Otherwise the next `onUnresponsive` call tries again. */
   async #leave(silent: Endpoint): Promise<void> {
     const found = await firstOpen(this.#fromCurrent().filter(({ isSilent }) => !isSilent)).then(
       ({ endpoint }) => endpoint,
@@ -100,7 +103,7 @@ export class Endpoints {
   }
 
   async #searchAll(): Promise<Connection> {
-    // A silent member is the last resort, because it may only pause.
+    // Try unresponsive members last, but do try them: they may only be paused.
     const candidates = this.#fromCurrent().toSorted((one, other) => Number(one.isSilent) - Number(other.isSilent));
     const { endpoint, connection } = await firstOpen(candidates);
     this.#current = endpoint;
@@ -108,7 +111,9 @@ export class Endpoints {
   }
 }
 
-/** Opens the endpoints in their order, each when the one before has failed or has had its head start. Resolves with the first that opens. */
+/**
+ * Dials the endpoints in order, each when the previous one has failed or HEAD_START_MS has passed. Resolves with the first that connects.
+ */
 function firstOpen(candidates: readonly Endpoint[]): Promise<{ endpoint: Endpoint; connection: Connection }> {
   return new Promise((resolve, reject) => {
     const reasons: string[] = [];

@@ -30,10 +30,10 @@ export function frameOf<Message>(codec: Codec<Message>, message: MessageInit<Mes
   return frame;
 }
 
-/** Returns a copy of a frame whose message begins with a ticket, and is marked as encoded. */
+/** Returns a copy of the frame with the request id prepended to its message, and the compression flag set to indicate that. */
 export function withTicket(frame: Uint8Array, ticket: Ticket, clusterId: bigint): Uint8Array {
   const numbered = Buffer.allocUnsafe(TICKET_BYTES + frame.length);
-  // The ticket and the new prefix overwrite the copy's prefix.
+  // The request id and the new prefix overwrite the copy's prefix.
   numbered.set(frame, TICKET_BYTES);
   writeTicket(numbered, GRPC_PREFIX_BYTES, ticket, clusterId);
   numbered[0] = 1;

@@ -31,11 +31,11 @@ export interface CallLimits {
   /** Time of the deadline, in milliseconds of performance.now(). Infinity if there is none. */
   readonly deadlineMs: number;
   readonly signal: AbortSignal | undefined;
-  /** Set if the timeout counts only the time without a byte. The deadline then moves, so the server is not told. */
+  /** Set if the timeout is an idle timeout, which each transferred byte restarts. The deadline is then not sent to the server. */
   readonly onProgress?: OnProgress | undefined;
   /** Sets the work that is canceled when a limit is reached. */
   interruptWith(work: Interruptible): void;
-  /** Cancels that work now if the signal is aborted or the deadline has passed. */
+  /** Cancels the work given to interruptWith() now if the signal is aborted or the deadline has passed. */
   check(nowMs: number): void;
 }
 
@@ -43,13 +43,13 @@ export interface GrpcRequest extends RequestHead {
   readonly limits: CallLimits;
   /** Whether the call may keep its stream for ever, as a watch does. */
   readonly isLasting?: boolean;
-  /** Called about once a second while the member is silent and another one responds. Default: the call stays. */
+  /** Called about once a second while the member is unresponsive and another one is reachable. Default: the call keeps waiting. */
   readonly onSilence?: OnSilence | undefined;
 }
 
 export type OnSilence = (call: GrpcCall) => void;
 
-/** Ends a call at a silent member with an error after which calls move to the next endpoint. */
+/** Fails a call on an unresponsive member with UNAVAILABLE, which makes the client fail over to the next endpoint. */
 export function leave(call: GrpcCall): void {
   call.lose('the member does not respond to a ping');
 }
@@ -61,11 +61,11 @@ export interface CallOwner extends MessageSink {
   drained?(): void;
 }
 
-/** The side of a connection that carries calls. */
+/** The methods of a connection that its calls use. */
 export interface Carrier {
   /** Schedules the sending of the call's queued frames, or of its half-close. */
   wake(call: GrpcCall): void;
-  /** Counts a call that begins or ceases to wait for a response. */
+  /** Adjusts the number of calls that are waiting for a response. */
   countWaiting(change: 1 | -1): void;
   /** Lets the server send `bytes` more on the call's stream. */
   credit(call: GrpcCall, bytes: number): void;
@@ -79,7 +79,7 @@ export class GrpcCall implements Interruptible, MessageSink {
   id = 0;
   /** The stream's send window minus the server's initial window size, in bytes. */
   sendCredit = 0;
-  /** The call's place in the queue of calls that wait for a stream. */
+  /** Membership and links in the CallQueue of calls that wait for a stream. */
   isReady = false;
   readyPrevious: GrpcCall | undefined;
   readyNext: GrpcCall | undefined;
@@ -115,7 +115,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     return this.id === 0 ? 'unsent' : 'sent';
   }
 
-  // Methods for the owner.
+  // Methods for the code that started the call.
 
   /** Queues a frame. Returns false if the caller should wait for `drained`. */
   send(frame: Uint8Array): boolean {
@@ -193,7 +193,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     this.cancel(GRPC_CODES.UNAVAILABLE, `connection lost: ${reason}`, cause);
   }
 
-  /** Ends a call that the server promises not to have processed. A response that has begun disproves the promise. */
+  /** Fails a call that the server says it did not process. The call counts as unsent, unless response headers have already arrived. */
   refuse(reason: string): void {
     const stage = this.#hasHeaders ? 'sent' : 'unsent';
     this.#finish({ grpcCode: GRPC_CODES.UNAVAILABLE, message: `connection lost: ${reason}`, stage });
@@ -219,7 +219,7 @@ export class GrpcCall implements Interruptible, MessageSink {
     }
   }
 
-  /** Reads one frame's worth of the held data. The data is copied, because the inbox overwrites its buffer. */
+  /** Reads one frame's worth of the data buffered during a pause. The data is copied, because the inbox overwrites its buffer. */
   #readHeld(held: Inbox): void {
     const piece = Buffer.allocUnsafeSlow(Math.min(held.to - held.from, FRAME_BYTES_DEFAULT));
     held.from += held.buffer.copy(piece, 0, held.from, held.to);

@@ -16,7 +16,7 @@ export interface HeartbeatOwner {
 /**
  * Number of liveness checks per period. The period is the keep-alive interval or the ping timeout, whichever is shorter.
  *
- * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout (see patience.ts).
+ * The heartbeat measures time by counting these checks. With a clock, a stalled event loop could cause a false timeout (see timers.ts).
  */
 const CHECKS = 5;
 
@@ -26,7 +26,9 @@ export class Heartbeat {
   readonly #answerChecksMax: number;
   readonly #checkMs: number;
   #timer: NodeJS.Timeout | undefined;
-  /** The function that set the timer. A fake timer of a program's test never fires once the real function is back. */
+  /**
+   * The setInterval() that created the timer. If an application's test had faked it, the timer never fires after the real one is restored.
+   */
   #setBy: unknown;
   #bytesRead = 0;
   /** Number of consecutive liveness checks that found no new data. */

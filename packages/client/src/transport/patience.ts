@@ -7,7 +7,7 @@ import timers from 'node:timers';
 /** The real setImmediate(). A program's tests may install fake timers, which must not stop the client from sending. */
 export const afterPolling: (callback: () => void) => unknown = timers.setImmediate;
 
-/** The real setInterval() and clearInterval(). Fake timers that jump ahead must not make a member look silent. */
+/** The real setInterval() and clearInterval(). Fake timers that jump ahead must not make a member look unresponsive. */
 export const realTimers: Pick<typeof timers, 'setInterval' | 'clearInterval'> = {
   setInterval: timers.setInterval,
   clearInterval: timers.clearInterval,

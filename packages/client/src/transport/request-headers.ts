@@ -16,14 +16,14 @@ export interface RequestHead {
   readonly path: string;
   readonly metadata: Metadata | undefined;
   readonly token: string | undefined;
-  /** Whether the message begins with a ticket. */
+  /** Whether the message begins with a request id, for deduplication. */
   readonly hasTicket?: boolean;
 }
 
 /** Matches metadata keys that are reserved for gRPC and HTTP. */
 const RESERVED =
   /^(?::|grpc-|(?:te|host|content-type|content-length|connection|proxy-connection|keep-alive|transfer-encoding|upgrade)$)/;
-/** Limit on a call's metadata. A server may answer much larger headers by closing the connection that all calls share. */
+/** Limit on a call's metadata. A server may react to much larger headers by closing the connection that all calls share. */
 const METADATA_BYTES_MAX = 65_536;
 
 /** References to the static table: `:method: POST`, `:scheme: http` and `:scheme: https`. */
@@ -60,7 +60,7 @@ export class RequestEncoder {
   #mustEmptyTable = false;
   /** The last block of each path. A change of the dynamic table invalidates all blocks. */
   readonly #blocks = new Map<string, CachedBlock>();
-  /** The last block of each path for calls with a ticket. */
+  /** The last block of each path for calls with a request id. */
   readonly #ticketBlocks = new Map<string, CachedBlock>();
 
   constructor(isSecure: boolean, authority: string) {

@@ -1,7 +1,7 @@
 /**
  * Writes a connection's requests, within the server's limits on streams and flow control.
  *
- * A request stays an object in a queue until the socket can take it. The requests of one event-loop turn are then framed and written
+ * A request stays an object in a queue until the socket can take it. The requests of one event-loop iteration are then framed and written
  * in batches. Until that moment a call can be canceled without a trace, so a request whose lease has expired never leaves the process.
  */
 import {
@@ -22,7 +22,7 @@ import {
 import type { GrpcCall } from './grpc-call.js';
 import type { RequestEncoder } from './request-headers.js';
 
-/** Bytes of requests after which a write is full. The rest waits in the queue, where it can still be canceled. */
+/** Maximum bytes of requests per socket write. The rest waits in the queue, where it can still be canceled. */
 const WRITE_BYTES_MAX = 131_072;
 const NO_BYTES = new Uint8Array(0);
 
@@ -93,7 +93,7 @@ export class Sender {
     checkWindow(call === undefined ? this.#window : this.#initialWindow + call.sendCredit);
   }
 
-  /** Frames as much as the server allows and one write holds. Calls without a stream stay queued unless `mayOpen`. */
+  /** Writes as many frames as flow control and WRITE_BYTES_MAX allow. Calls without a stream stay queued unless `mayOpen`. */
   fill(mayOpen: boolean): void {
     this.#roomBytes = WRITE_BYTES_MAX;
     const nowMs = performance.now();

@@ -1,26 +1,31 @@
 /**
- * Tells a silent member from a slow request, by a ping. Decision 0040 gives the reasons for the times.
+ * Distinguishes an unresponsive member from a slow request, by sending a ping. Decision 0040 explains the timeouts.
  *
- * Time is counted in ticks of the owner's timer, so a pause of this process counts as one tick (see patience.ts).
+ * Time is counted in ticks of the connection's timer, so a pause of this process counts as one tick (see timers.ts).
  */
 
 export const TICK_MS = 50;
-/** Time without a byte after which a waiting request causes a ping. */
+/** Time without incoming data after which a pending request triggers a ping. */
 const QUIET_MS = 100;
-/** Time without a byte after which a request that still waits causes another ping. */
+/** Time without incoming data after which a request that is still pending triggers another ping. */
 const RECHECK_MS = 1_000;
-/** Shortest wait for the response to a ping. */
+/** Minimum timeout for a ping. */
 const PATIENCE_MS = 250;
-/** Longest round trip that lengthens that wait. A ping that sat out a drop-out of the network must not cost a later call its deadline. */
+/**
+ * Cap on the round-trip time that extends the ping timeout. One ping delayed by a network outage must not make a later call miss its
+ * deadline.
+ */
 const ROUND_TRIP_MS_MAX = 1_000;
-/** Time for which a slow response to a ping lengthens that wait. */
+/** Time for which one slow ping extends the ping timeout. */
 const REMEMBERED_MS = 60_000;
-/** Time between two reports of one silence. */
+/** Interval at which an unresponsive member is reported again. */
 const REPORT_MS = 1_000;
-/** The slowest upload that is no silence. A server acknowledges a larger request in parts, by window updates. */
+/**
+ * Slowest upload rate for which the ping timeout allows. A server acknowledges requests above UPLOAD_BYTES_MAX in parts, by window updates.
+ */
 const UPLOAD_BYTES_PER_MS = 64;
 const UPLOAD_BYTES_MAX = 256 * 1024;
-/** Size from which a request on a still slower link can look like a silence. */
+/** Request size from which an upload slower than UPLOAD_BYTES_PER_MS can make a member look unresponsive. */
 export const LARGE_REQUEST_BYTES: number = PATIENCE_MS * UPLOAD_BYTES_PER_MS;
 
 export interface SilenceOwner {
@@ -29,9 +34,9 @@ export interface SilenceOwner {
   /** Returns the size of the largest request that may still be on its way. */
   uploadBytes(): number;
   ping(): void;
-  /** Sends a small request, whose response lets the client ping again. */
+  /** Sends a small request. Its response resets the server's limit on pings. */
   probe(): void;
-  /** Called when the member has become silent, and again every second. */
+  /** Called when the member has become unresponsive, and again every second. */
   silent(): void;
   nowMs(): number;
 }
@@ -43,14 +48,17 @@ export class Silence {
   readonly #owner: SilenceOwner;
   #isOpen = false;
   #roundTripMs = 0;
-  /** The longest recent wait for a ping, and the time until which it counts. */
+  /** The slowest recent ping's duration, and the time at which that measurement expires. */
   #slowMs = 0;
   #slowUntilMs = 0;
   /** Time since the last byte or ping. */
   #quietMs = 0;
   #isHeard = false;
   #reportAtMs = 0;
-  /** Whether an early ping has been sent since the last response. gRPC's servers allow two, and one is kept for a ping that crosses a response. */
+  /**
+   * Whether a ping since the last response came sooner than the server permits. gRPC servers tolerate two such "strikes", and the second is
+   * reserved for a ping that crosses a response in transit.
+   */
   #hasStrike = false;
   #isNextPingFree = true;
 
@@ -58,7 +66,7 @@ export class Silence {
     this.#owner = owner;
   }
 
-  /** Ends the handshake, which has taken at least two round trips. The ticks so far have measured it. */
+  /** Called when the handshake, which takes at least two round trips, has ended. Estimates the round-trip time from its duration. */
   opened(): void {
     this.#isOpen = true;
     this.#roundTripMs = this.#quietMs / 2;
@@ -73,7 +81,10 @@ export class Silence {
     this.#quietMs = 0;
   }
 
-  /** Notes headers or data of a response, which clear the server's strikes. A ping under way may have used up the free one. */
+  /**
+   * Called for response headers or data, after which a gRPC server clears its ping strikes and allows one ping. A ping in flight may be
+   * that one.
+   */
   responded(): void {
     this.#hasStrike = false;
     this.#isNextPingFree = !this.isPinged;
@@ -84,7 +95,7 @@ export class Silence {
     this.isPinged = false;
   }
 
-  /** Pings the member, unless a ping is under way. The caller must keep to the server's interval. */
+  /** Pings the member, unless a ping is in flight. The caller must respect the server's minimum ping interval. */
   ping(): void {
     if (this.isPinged) return;
     this.isPinged = true;
@@ -101,13 +112,14 @@ export class Silence {
       this.#quietMs = 0;
       return false;
     }
-    // Only a whole tick without a byte counts.
+    // Count a tick as idle only if no data arrived during it.
     if (this.#isHeard) this.#isHeard = false;
     else this.#quietMs += TICK_MS;
     if (this.isPinged) this.#judge();
     else if (this.#isOpen && this.#quietMs >= QUIET_MS && this.#isNextPingFree) this.ping();
     else if (this.#isOpen && this.#quietMs >= RECHECK_MS && !this.#hasStrike) {
-      // A failing machine is often slow first: it answers the free ping, and freezes before it responds.
+      // Ping again, because a failing machine is often slow first: it acknowledges the first ping, then freezes before it responds to the
+      // request.
       this.#hasStrike = true;
       this.ping();
       this.#owner.probe();
