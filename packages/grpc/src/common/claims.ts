@@ -1,25 +1,28 @@
-/** The interface through which a server's owner accounts for the memory of calls, beyond the limits of each connection. */
+/** Interfaces through which the application reserves memory for calls in its own budget, in addition to the per-connection limits. */
 
 export interface Claimant {
-  /** Ends the call or connection. Its claim is released already. */
+  /** Ends the call or connection. Its memory reservation is already released. */
   evict(reason: string): void;
 }
 
 export interface CallClaim {
-  /** Sets the bytes of input that are kept. Returns false after evicting the claimant. */
+  /** Sets the number of buffered input bytes. Returns false if they do not fit, after evicting the call or connection. */
   keep(bytes: number): boolean;
-  /** `waiting`: for the rest of a message. `standing`: for as long as the client likes. `working`: for the server. */
+  /**
+   * Sets the call's state. `waiting`: a message is incomplete. `standing`: open for as long as the client likes. `working`: the server is
+   * processing it.
+   */
   enter(state: 'waiting' | 'standing' | 'working'): void;
-  /** Reports bytes of an unfinished message, which put off its deadline. */
+  /** Reports received bytes of an incomplete message, which extend the time allowed for receiving it. */
   progress(bytes: number): void;
   setUnread(bytes: number): void;
-  /** Whether a response may be built now. If not, whenRoom() calls back once. */
+  /** Whether the memory budget has capacity for a response now. If not, whenRoom() calls back once it has. */
   readonly hasRoom: boolean;
   whenRoom(then: () => void): void;
   release(): void;
 }
 
-/** The part of a request's headers that decides its cost and its caller. */
+/** The request headers from which an Accountant determines a call's memory cost and its caller. */
 export interface ClaimedHead {
   readonly path: string;
   readonly isHttp: boolean;
@@ -27,12 +30,12 @@ export interface ClaimedHead {
   readonly metadata: { get(name: string): string | undefined };
 }
 
-/** Makes the claims of one connection. */
+/** Reserves memory for the calls and buffers of one connection. */
 export interface Accountant {
-  /** Returns the trailers of a call that ends for lack of room. `isUnread` says that no handler has seen a request of that call. */
+  /** Returns the trailers of a call that ends for lack of memory. `isUnread` says that no handler has seen a request of that call. */
   trailersOf?(isUnread: boolean): readonly (readonly [name: string, value: string])[];
-  /** Returns the reason instead if there is no room. */
+  /** Reserves memory for a new call. If the budget is exhausted, returns the reason as a string. */
   claimCall(head: ClaimedHead, headBytes: number, nowMs: number, claimant: Claimant): CallClaim | string;
-  /** Returns an empty claim for a buffer of the connection itself. */
+  /** Returns an empty memory reservation for a buffer of the connection itself. */
   claimBuffer(claimant: Claimant): CallClaim;
 }

@@ -74,7 +74,7 @@ export interface GrpcServerOptions {
   readonly lingerMs?: number;
   /** Called when a handler throws, after the call has failed with INTERNAL. By default, the error is rethrown as an uncaught exception. */
   readonly onHandlerError?: (error: unknown) => void;
-  /** Returns the accountant of a new connection. @internal */
+  /** Returns the object that reserves memory for a new connection's calls and buffers. @internal */
   readonly accountantOf?: ((socket: Socket) => Accountant) | undefined;
 }
 

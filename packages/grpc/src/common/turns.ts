@@ -1,20 +1,20 @@
 /**
- * Spreads costly requests over turns of the event loop. A few kilobytes can take milliseconds to inflate and decode, so a burst that ran
- * in one turn would keep timers and other sockets waiting, and cost a leader its followers.
+ * Spreads CPU-heavy requests over event-loop iterations. A few kilobytes can take milliseconds to inflate and decode, so a burst in one
+ * iteration would delay timers and other sockets, and make a leader miss its heartbeats.
  */
 
-/** Size from which a request counts as costly. A compressed request always does. */
+/** Size from which a request counts as CPU-heavy. A compressed request always does. */
 export const COSTLY_BYTES = 1024;
-/** Milliseconds of one turn after which no further costly request begins. */
+/** Time budget per event-loop iteration. Once it is spent, no further CPU-heavy request begins. */
 const TURN_MS = 10;
-/** Bytes that a read counts at least, because each read has a cost of its own. */
+/** Minimum bytes charged per socket read, because each read has a fixed overhead. */
 const READ_BYTES_MIN = 64;
 
 export class Turns {
-  /** Whether costly work must call wait() instead of running now. */
+  /** Whether this event-loop iteration's time budget is spent. CPU-heavy work must then call wait(). */
   isSpent = false;
   readonly #line = new Set<() => void>();
-  /** The bytes that each connection has brought since the turn was spent. */
+  /** Bytes that each connection has received since the time budget ran out. */
   readonly #brought = new Map<object, number>();
   #spentMs = 0;
   #isScheduled = false;
@@ -26,8 +26,9 @@ export class Turns {
   }
 
   /**
-   * Whether a connection may parse a read now. Tiny pieces make any input costly, so the caller spends the time of every read. A spent
-   * turn still takes a few bytes from each connection, which lets probes and lone requests overtake a flood.
+   * Returns whether a connection may parse its input now. The caller must pass every read's duration to spend(), because tiny pieces make
+   * any input costly. After the budget is spent, each connection may still parse a few bytes, so that probes and single requests overtake a
+   * flood.
    */
   admits(connection: object, bytes: number): boolean {
     if (!this.isSpent) return true;
@@ -36,13 +37,13 @@ export class Turns {
     return brought < COSTLY_BYTES;
   }
 
-  /** Calls `then` in a later turn, after those who waited before. `then` must not throw. */
+  /** Calls `then` in a later event-loop iteration, in FIFO order. `then` must not throw. */
   wait(then: () => void): void {
     this.#line.add(then);
     this.#schedule();
   }
 
-  /** Runs costly work now or in a later turn. `work` must not throw. */
+  /** Runs CPU-heavy work now, or in a later event-loop iteration if the time budget is spent. `work` must not throw. */
   run(work: () => void): void {
     if (this.isSpent) {
       this.wait(() => this.run(work));
@@ -72,5 +73,5 @@ export class Turns {
   }
 }
 
-/** All servers of a process share one event loop. */
+/** The time budget per event-loop iteration. All servers of a process share it, because they share the event loop. */
 export const turns: Turns = new Turns();

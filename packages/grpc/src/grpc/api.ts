@@ -49,15 +49,15 @@ export interface UnaryCall extends Call {
   onDrain(fn: () => void): void;
   end(code: GrpcStatus): void;
   /**
-   * Calls `fn` as soon as the connection has room for another response, which is usually immediately. Build a large response inside `fn`,
-   * so that it takes no memory while the call waits.
+   * Calls `fn` as soon as the connection has capacity for another response, which is usually immediately. Build a large response inside
+   * `fn`, so that it takes no memory while the call waits.
    *
    * A cancellation also triggers `fn`, so `fn` should check `isCancelled`.
    */
   whenRoom(fn: () => void): void;
   /**
-   * Charges what the decoded request takes beyond its bytes. Call this before acting on it. Returns false if the call has ended for lack
-   * of room.
+   * Reserves additional memory for the decoded request. Call this before acting on the request. Returns false if the call has failed for
+   * lack of memory.
    * @internal
    */
   keep(bytes: number): boolean;

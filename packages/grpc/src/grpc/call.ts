@@ -17,7 +17,7 @@ import type { Metadata, MetadataFields } from './metadata.js';
 import type { RequestHead } from './request-head.js';
 
 const PREFIX_BYTES = 5;
-/** A request up to this size is part of the fixed cost of its call. */
+/** A request up to this size needs no extra memory reservation: the fixed amount per call covers it. */
 const FREE_REQUEST_BYTES = 512;
 
 /** Backpressure: decides when a handler may produce more responses. */
@@ -198,7 +198,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   keep(bytes: number): boolean {
     this.requestBytes += bytes;
-    // The request has had no effect yet, and evict() tells the client so.
+    // Count the request as undelivered meanwhile, so that evict() would report to the client that it had no effect.
     this.messages = 0;
     const isKept = this.claim?.keep(this.requestBytes) !== false;
     this.messages = 1;
@@ -242,7 +242,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   onCancel(fn: (reason: CancelReason) => void): void {
     this.cancelHandler = fn;
-    // Only a unary call that may wait without end, such as one for a lock, listens for its cancellation.
+    // Treat the call as long-lived: a unary handler listens for cancellation only if it may wait indefinitely, as for a lock.
     if (this.head.method?.kind === 'unary') this.claim?.enter('standing');
     if (this.cancelReason !== undefined) this.run(fn, this.cancelReason);
   }
@@ -263,7 +263,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
 
   pause(): void {
     this.isPaused = true;
-    // The rest of a message cannot arrive while the call is paused, so its deadline must not run.
+    // The rest of a message cannot arrive while the call is paused, so stop the timeout for incomplete messages.
     if (this.isDuplex) this.claim?.enter('standing');
   }
 
@@ -289,7 +289,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     );
   }
 
-  /** Whether even a short DATA frame can complete a costly message. */
+  /** Whether even a short DATA frame can complete a message that is expensive to decode: a compressed or a partly buffered one. */
   get mayBeCostly(): boolean {
     return this.head.isGzip || this.inbox !== undefined;
   }
@@ -352,7 +352,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     if (!wasEnding) this.cancelled(reason);
   }
 
-  /** Ends the call for lack of room, and frees its stream at once. */
+  /** Ends the call for lack of memory, and frees its stream at once. */
   evict(reason: string): void {
     // RESOURCE_EXHAUSTED tells a client that its request had no effect. UNAVAILABLE makes etcd's clients open a stream again.
     const isUnserved = this.messages === 0 && this.head.method?.kind === 'unary';
@@ -369,7 +369,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     return this.owner.accountant?.trailersOf?.(this.messages === 0);
   }
 
-  /** Tells the handler that the server has answered in its place. */
+  /** Notifies the handler, as a cancellation, that the server has evicted the call and sent the response itself. */
   reportEviction(): void {
     this.cancelled('protocol');
   }
@@ -502,7 +502,7 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
       // `new Uint8Array` is faster than a Buffer's subarray(), which runs one more constructor.
       const message = new Uint8Array(bytes.buffer, bytes.byteOffset + from + PREFIX_BYTES, length);
       const isSmall = (flag === 0 || this.head.isOwnEncoding) && length < COSTLY_BYTES;
-      // One frame holds thousands of a stream's small messages, and each may make the handler visit all its watches.
+      // A stream's small messages count as CPU-heavy too: one frame holds thousands, and each may make the handler visit all its watches.
       if (isSmall && !this.isDuplex) this.deliver(message);
       else if (!this.deliverCostly(message, !isSmall && flag === 1, isSmall)) break;
       from = next;
@@ -511,7 +511,10 @@ export class ServerCall implements UnaryCall, StreamCall, DeadlineEntry {
     return this.isEnding ? end : from;
   }
 
-  /** Returns false if the message must wait. The connection paces frames, but a stream may have many messages in one, or in its inbox. */
+  /**
+   * Delivers a message within the event loop's time budget, or returns false if it must wait. The connection throttles only whole frames,
+   * and one frame or the inbox may hold many messages.
+   */
   private deliverCostly(message: Uint8Array, isCompressed: boolean, isSmall: boolean): boolean {
     if (turns.isSpent && this.isDuplex && !(isSmall && turns.admits(this, message.length))) {
       this.awaitsTurn = true;

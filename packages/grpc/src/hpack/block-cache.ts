@@ -5,7 +5,7 @@
 
 const ENTRIES_MAX = 8;
 const BLOCK_BYTES_MAX = 512;
-/** Limit on the memory of all entries. It is part of the fixed cost of a connection. */
+/** Limit on the memory of all entries. The fixed memory reservation per connection includes it. */
 const BYTES_MAX = 6 * 1024;
 /** Bytes of an entry besides its block and its value. */
 const ENTRY_BYTES = 256;

@@ -84,7 +84,7 @@ export class HpackDecoder {
   generation = 0;
   /** Decoded size of the last header block in bytes, counted as in RFC 9113 6.5.2. */
   listBytes = 0;
-  /** Bytes of heap for the strings that the last header block spelled out. Its other strings belong to a table. */
+  /** Heap bytes of the literal strings in the last header block. Its other strings are shared with an HPACK table. */
   literalBytes = 0;
   readonly #listBytesMax: number;
   readonly #table = new DynamicTable(TABLE_BYTES_DEFAULT);
@@ -115,7 +115,7 @@ export class HpackDecoder {
       while (this.#position < end) this.#decodeField(block[this.#position] as number);
       return this.#fields;
     } finally {
-      // The decoder lasts as long as its connection, which is not charged for a header block.
+      // Drop the references: the decoder lives as long as its connection, whose memory reservation does not cover a header block.
       this.#block = NO_BYTES;
       this.#fields = [];
     }

@@ -1,8 +1,8 @@
 /**
  * Backpressure: decides when handlers may produce more responses on a connection.
  *
- * Before it sends a lot of data, a handler asks whether the send queues have room. If they do not, the handler is called back once they
- * do. This keeps a client's queued responses near `queueBytesMax`, however much the client has requested.
+ * Before it sends a lot of data, a handler asks whether the send queues have free space. If they do not, the handler is called back once
+ * they do. This keeps a client's queued responses near `queueBytesMax`, however much the client has requested.
  *
  * - A streaming call waits while its own queue is too long. Before a large message, it also waits while the connection has a backlog.
  *   The backlog leaves out streams that are blocked by their own flow-control window, so one unread stream does not delay the others.
@@ -12,7 +12,7 @@
  * While the server has memory to spare, streaming calls get a higher limit than unary calls. Making a watch wait is expensive: it must
  * later catch up from the store's history, which costs more than queueing its messages.
  *
- * Handlers are called at the end of an event-loop turn, never from within another call's send().
+ * Handlers are called at the end of an event-loop iteration, never from within another call's send().
  */
 import type { ServerLimits } from '../common/options.js';
 import type { ServerCall } from '../grpc/call.js';
@@ -30,7 +30,7 @@ const SERVED_BYTES_MAX = 1024 * 1024;
  */
 const STREAMS_FACTOR = 8;
 
-/** Bytes of memory that an entry of a send queue takes besides its data. A short message has less data than that. */
+/** Memory overhead per send-queue entry. For a short message, it exceeds the size of the data. */
 const ENTRY_BYTES = 128;
 
 export class Backpressure {
@@ -60,8 +60,8 @@ export class Backpressure {
   }
 
   /**
-   * Returns true if the call's send queue exceeds the high-water mark, or the client's share. The call then receives no requests, and its
-   * handler is called back when the queue drains.
+   * Returns true if the call's send queue exceeds the high-water mark, or the client's share of the memory budget. The call then receives
+   * no requests, and its handler is called back when the queue drains.
    */
   isLong(call: ServerCall): boolean {
     if (call.bytesQueued <= this.#limits.callQueueBytesHigh && !isBeyondShare(call)) return false;
@@ -73,7 +73,7 @@ export class Backpressure {
    * Returns true if a streaming call must wait before sending a large message, because too much data is queued on the call or its
    * connection.
    *
-   * If the result is true, the call is also registered as waiting: its onDrain callback runs once there is room.
+   * If the result is true, the call is also registered as waiting: its onDrain callback runs once there is free space.
    */
   isFull(call: ServerCall): boolean {
     if (this.isLong(call)) return true;
@@ -84,7 +84,10 @@ export class Backpressure {
     return true;
   }
 
-  /** Whether the call's client has too many unread responses at this server. If so, the call joins `line` once that has changed. */
+  /**
+   * Whether the call's client has too many unread responses at this server. If so, the call joins `waitQueue` once the client is within its
+   * share again.
+   */
   #lacksShare(call: ServerCall, line: Set<ServerCall>): boolean {
     if (call.claim === undefined || call.claim.hasRoom) return false;
     call.claim.whenRoom(() => {
@@ -101,7 +104,7 @@ export class Backpressure {
     return this.#memory.bytes * 2 > serverQueueBytesMax ? queueBytesMax : STREAMS_FACTOR * queueBytesMax;
   }
 
-  /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have room. */
+  /** Whether a unary call may build its response now. If not, the call's handler is resumed when the send queues have free space. */
   mayRespond(call: ServerCall): boolean {
     if (this.#lacksShare(call, this.#unary)) return false;
     if (this.#unary.size === 0 && this.#hasCapacityForResponses) return true;
@@ -153,7 +156,7 @@ export class Backpressure {
     return this.#unary.size + this.#streams.size + this.#shortened.size > 0;
   }
 
-  /** Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop turn. */
+  /** Resumes a batch of handlers blocked by backpressure. Returns true if serve() should run again in a later event-loop iteration. */
   serve(): boolean {
     const bytesEnd = this.#bytesAdded + SERVED_BYTES_MAX;
     for (let served = 0; served < SERVED_CALLS_MAX && this.#bytesAdded < bytesEnd; served++) {

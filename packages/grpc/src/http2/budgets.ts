@@ -2,8 +2,8 @@
  * Flood protection: token buckets and the ping policy.
  *
  * An HTTP/2 client can make the server work at almost no cost to itself. It can start requests and cancel them immediately
- * (CVE-2023-44487), send settings and pings that must be answered, or send frames that do nothing. The server charges each of these to a
- * budget that a well-behaved client never exhausts.
+ * (CVE-2023-44487), send settings and pings that must be acknowledged, or send frames that do nothing. The server charges each of these to
+ * a budget that a well-behaved client never exhausts.
  */
 
 export class TokenBucket {

@@ -1,4 +1,4 @@
-/** Charges the buffers that belong to a connection and to none of its calls. */
+/** Reserves memory for the buffers that belong to a connection itself: an incomplete header block, and unwritten output. */
 import type { Accountant, CallClaim, Claimant } from '../common/claims.js';
 
 export class BufferClaims {

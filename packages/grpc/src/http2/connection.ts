@@ -1,7 +1,7 @@
 /**
  * The server side of one HTTP/2 connection (RFC 9113). Manages the socket, the calls and the rate limits, from preface to close.
  *
- * Connection-level errors are thrown as ConnectionError. received() catches the error, sends GOAWAY, stops reading, and gives the client
+ * Connection-level errors are thrown as ConnectionError. #read() catches the error, sends GOAWAY, stops reading, and gives the client
  * `lingerMs` to read the reason.
  */
 import type { Socket } from 'node:net';
@@ -56,13 +56,13 @@ export interface ConnectionOwner {
   readonly memory: QueuedMemory;
   readonly accountantOf?: GrpcServerOptions['accountantOf'];
   now(): number;
-  /** Schedules flush() for the end of this event-loop turn. */
+  /** Schedules flush() for the end of this event-loop iteration. */
   scheduleFlush(connection: Connection): void;
   connectionClosed(connection: Connection): void;
   handlerFailed(error: unknown): void;
   /** Milliseconds between two calls of tick(). */
   readonly tickMs: number;
-  /** Schedules resumeBlocked() for a later event-loop turn. */
+  /** Schedules resumeBlocked() for a later event-loop iteration. */
   scheduleResume(connection: Connection): void;
 }
 
@@ -130,7 +130,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   readonly #pings: PingRule;
   #state: State = 'open';
   #prefaceBytes = 0;
-  /** Input that waits for a later turn of the event loop. The socket is paused meanwhile. */
+  /** Input that waits for a later iteration of the event loop. The socket is paused meanwhile. */
   #deferred: Buffer | undefined;
   /** The time when the current chunk arrived. */
   #nowMs: number;
@@ -191,7 +191,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     socket.on('data', (chunk: Buffer) => this.#received(chunk));
     socket.on('drain', () => this.#drained());
     socket.on('end', () => this.#finish());
-    // Ignore errors: Node.js always emits `close` afterwards, and #gone() cleans up then.
+    // Ignore errors: Node.js always emits `close` afterwards, and #onClose() cleans up then.
     socket.on('error', () => undefined);
     socket.on('close', () => this.#gone());
     this.control.settings(serverSettings(this.limits));
@@ -235,7 +235,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     }
   }
 
-  /** Copies `rest`, because the next read overwrites it. */
+  /** Postpones parsing `rest` to a later event-loop iteration. Copies it, because the next socket read overwrites the buffer. */
   #defer(rest: Buffer): void {
     this.#deferred = Buffer.from(rest);
     this.#socket.pause();
@@ -289,7 +289,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     else onHttp(stream);
   }
 
-  /** Returns false if the call has ended for lack of room. */
+  /** Reserves memory for a new call. Returns false if the call has failed for lack of memory. */
   #claim(call: ServerCall, headBytes: number, claimant: Claimant): boolean {
     const claim = this.accountant?.claimCall(call.head, headBytes, this.#nowMs, claimant);
     if (typeof claim === 'string') {
@@ -297,7 +297,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
       claimant.evict(claim);
       return false;
     }
-    // Making room may have closed this very connection.
+    // The reservation may have evicted this very connection to free memory.
     if (call.isGone) claim?.release();
     else call.claim = claim;
     return !call.isGone;
@@ -307,7 +307,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#buffers?.setBlock(bytes);
   }
 
-  /** Closes the connection, because its header block or its unread output must give way. */
+  /** Closes the connection, because the memory budget has evicted its header block or its unread output. */
   evict(reason: string): void {
     this.#fail(ErrorCode.enhanceYourCalm, reason);
   }
@@ -385,8 +385,8 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
   }
 
   dataSent(): void {
-    // Clients answer DATA frames with control frames, so each DATA frame sent adds to the client's budget for control frames. Data that a
-    // SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could refill its own budget.
+    // Clients respond to DATA frames with control frames, so each DATA frame sent adds to the client's budget for control frames. Data that
+    // a SETTINGS frame has unblocked adds nothing, or else a flood of SETTINGS frames could refill its own budget.
     if (!this.#isChangingWindows) this.#idleFrames.give(FRAMES_PER_DATA);
     // Exempt the client's next ping from the ping rate limit. While receiving a long response, grpc-go sends one ping per round trip to
     // estimate the bandwidth.
@@ -411,7 +411,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.abandon(call, ErrorCode.noError);
   }
 
-  /** Resets a stream for a reason of the server's own, which does not count against the client. */
+  /** Resets a stream on the server's initiative. This does not count towards the client's rate limit for cancellations. */
   abandon(call: ServerCall, code: number): void {
     this.control.resetStream(call.id, code);
     this.#remove(call, StreamEnding.resetByUs);
@@ -476,7 +476,7 @@ export class Connection implements CallOwner, SenderOwner, ReceiverOwner, Output
     this.#socket.pause();
   }
 
-  /** Resumes handlers blocked by backpressure, if the send queues have room. */
+  /** Resumes handlers blocked by backpressure, if the send queues have free space. */
   resumeBlocked(): void {
     const { backpressure } = this.sender;
     if (backpressure.isAwaited && this.#state !== 'gone' && backpressure.serve()) this.#owner.scheduleResume(this);

@@ -5,7 +5,7 @@
 import { ConnectionError, ErrorCode, FRAME_HEADER_BYTES, FrameType, readU24, readU31 } from '../common/protocol.js';
 
 export interface FrameSink {
-  /** Whether the next frame must wait for a later turn of the event loop. */
+  /** Whether the next frame must wait for a later iteration of the event loop. */
   mustWait?(type: number, streamId: number, length: number): boolean;
   /** Receives one frame. Its payload lies in `bytes` between `start` and `end`, and is valid only until this method returns. */
   frame(type: number, flags: number, streamId: number, bytes: Buffer, start: number, end: number): void;
@@ -53,7 +53,7 @@ export class FrameReader {
     return undefined;
   }
 
-  /** A frame whose header is incomplete counts as the costliest kind. */
+  /** Returns whether the partly received frame must wait. If its header is incomplete, assumes a DATA frame of maximum size. */
   #mustResumeLater(): boolean {
     const header = this.#header;
     if (this.#payload === undefined) return this.#sink.mustWait?.(FrameType.data, 0, this.#payloadBytesMax) === true;

@@ -8,7 +8,7 @@ import { HpackDecoder, STRING_BYTES } from '../hpack/decoder.js';
 
 /** Bytes of a RequestHead with its Metadata and an empty list of fields. */
 const HEAD_BYTES = 256;
-/** Bytes of a name's or value's place in a list, which has spare capacity. */
+/** Heap bytes per array element for a header name or value, including the array's spare capacity. */
 const SLOT_BYTES = 12;
 
 interface Known {
@@ -21,7 +21,10 @@ export type HeadSize = Readonly<Pick<HeaderBlocks, 'freshBytes' | 'heapBytes'>>;
 export class HeaderBlocks {
   /** Bytes of memory newly used for the last request's decoded headers. The value is 0 if the headers came from the cache. */
   freshBytes = 0;
-  /** Most bytes of heap that the last request's headers keep alive. Cached headers count too, because a call can outlast the cache. */
+  /**
+   * Upper bound on the heap bytes that the last request's headers keep alive. Cached headers count too, because a call can outlast the
+   * cache.
+   */
   heapBytes = 0;
   readonly #decoder: HpackDecoder;
   readonly #methods: MethodTable;
@@ -49,7 +52,7 @@ export class HeaderBlocks {
     const head = parseRequestHead(fields, this.#methods);
     const heapBytes = decoder.listBytes + STRING_BYTES * fields.length;
     this.heapBytes = heapBytes;
-    // A refusal is not cached, because its message may quote a long header.
+    // A rejected request is not cached, because its error message may quote a long header.
     if (head !== undefined && head.refusal === undefined && decoder.generation === before) {
       const ownBytes = HEAD_BYTES + SLOT_BYTES * fields.length + decoder.literalBytes;
       cache.add(block, start, end, before, { head, heapBytes }, ownBytes);

@@ -8,7 +8,7 @@ export type HttpHandler = (stream: HttpStream) => void;
 
 /** The server's side of one HTTP request and its response. */
 export class HttpStream {
-  /** Header names and values in turn, including the pseudo-header fields. No value contains NUL, CR or LF. */
+  /** Alternating header names and values, including the pseudo-header fields. No value contains NUL, CR or LF. */
   readonly fields: readonly string[];
   /** False if the request ended with its headers. */
   readonly hasBody: boolean;
@@ -72,7 +72,7 @@ export class HttpStream {
     if (!this.isOver) this.#sender.resetHttp(this.#call, ErrorCode.internalError);
   }
 
-  /** Ends the request for lack of room. One that nobody has begun to read has had no effect, and gets status 503. */
+  /** Ends the request for lack of memory. If the handler has not begun to read it, the request has had no effect and gets status 503. */
   evict(reason: string): void {
     const call = this.#call;
     if (!this.#isRead && !this.isOver) {
@@ -88,7 +88,7 @@ export class HttpStream {
     call.evict(reason);
   }
 
-  /** Resets the stream with the promise that the request had no effect. */
+  /** Resets the stream with REFUSED_STREAM, which guarantees to the client that the request had no effect. */
   refuse(): void {
     if (!this.isOver) this.#sender.resetHttp(this.#call, ErrorCode.refusedStream);
   }

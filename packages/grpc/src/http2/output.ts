@@ -1,8 +1,8 @@
 /**
  * Output buffering for one connection.
  *
- * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop turn, flush() writes the blocks to the
- * socket together.
+ * Frames are copied into blocks from a pool shared by all connections. At the end of the event-loop iteration, flush() writes the blocks to
+ * the socket together.
  *
  * Blocks go back to the pool once the socket has written them. An unencrypted socket usually writes synchronously, so its blocks can be
  * returned right after write(), without a write callback. Avoiding callbacks has two benefits:
@@ -17,8 +17,8 @@ const BLOCKS_POOLED_MAX = 64;
 const NO_BYTES = Buffer.alloc(0);
 
 /**
- * Output is flushed before the end of the event-loop turn once this many bytes are buffered. `isBlocked` sees only flushed bytes, so it
- * would otherwise report backpressure too late.
+ * Output is flushed before the end of the event-loop iteration once this many bytes are buffered. `isBlocked` sees only flushed bytes, so
+ * it would otherwise report backpressure too late.
  */
 const TURN_BYTES_MAX = 262_144;
 
@@ -37,7 +37,7 @@ export class OutputPool {
 
 export interface OutputOwner {
   readonly pool: OutputPool;
-  /** Schedules flush() for the end of this event-loop turn. */
+  /** Schedules flush() for the end of this event-loop iteration. */
   scheduleFlush(): void;
   /** Called when the socket has completed a write. If this method is present, every write has a callback. */
   written?(): void;
@@ -96,7 +96,7 @@ export class Output {
     return this.#block;
   }
 
-  /** Schedules flush() for the end of this event-loop turn, unless already scheduled. */
+  /** Schedules flush() for the end of this event-loop iteration, unless already scheduled. */
   schedule(): void {
     if (this.isScheduled) return;
     this.isScheduled = true;

@@ -172,7 +172,7 @@ export class Sender implements CallSender {
 
   /** Sends the final status after all queued messages. */
   end(call: ServerCall, trailers: Trailers): void {
-    // Only an aborted HTTP request gets a gRPC status, and its client would not understand one.
+    // A plain HTTP request gets here only when aborted. Reset its stream, because its client would not understand a gRPC status.
     if (call.head.isHttp) return this.resetHttp(call, ErrorCode.internalError);
     // Encode the trailers before changing any state. If the handler's metadata is invalid, encoding throws and the call stays open.
     call.trailers = trailerFields(trailers);
