@@ -23,20 +23,20 @@ import { RaftLog } from './log/log.js';
 import type { Progress } from './tracking/progress.js';
 import { ReadQueue } from './tracking/read-queue.js';
 
-/** Members that ask for pre-votes while they suspect the leader are ordered by their logs, then by the lower rank. */
+/** Orders followers that suspect the leader and compete for pre-votes: the more up-to-date log wins, then the lower rank. */
 export interface CandidateRank {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly rank: number;
 }
 
-/** The state of a follower that has a sign that its leader's process is gone (suspicion.ts). */
+/** The state of a follower that has a failure hint that its leader's process is gone (suspicion.ts). */
 export interface LeaderSuspicion {
-  /** This member's id, or Infinity if it gives way to any equal log. */
+  /** Tie-breaker between equal logs; the lower wins. It is this member's id, or Infinity if this member should lose every tie. */
   readonly rank: number;
   /** Ticks until this member asks for pre-votes. */
   waitTicks: number;
-  /** The other member that this one backs, and the tick at which that ends. */
+  /** The competing member whose pre-vote this member supports, and the tick at which that support expires. */
   rival: (CandidateRank & { readonly untilTick: number }) | undefined;
   /** The members that have granted this member's pre-vote. */
   readonly granted: Set<MemberId>;
@@ -44,7 +44,7 @@ export interface LeaderSuspicion {
 
 export class Core {
   readonly options: RaftConfig;
-  /** Source of the data with which this member begins a term as leader. Without data, that entry is empty. */
+  /** Returns the data of the first entry that this member appends as a new leader. By default, that entry is empty. */
   firstEntry: (() => Uint8Array | undefined) | undefined;
   readonly id: MemberId;
   readonly log: RaftLog;
@@ -79,7 +79,7 @@ export class Core {
   electionTimeout = 0;
   /** Number of terms that this member has entered since it last knew a leader. */
   leaderlessTerms = 0;
-  /** Ticks that the owner adds to the election timeout of a member that should lead only if no other voter can. */
+  /** Ticks that the application adds to the election timeout of a member that should lead only if no other voter can. */
   campaignDelayTicks = 0;
   /**
    * Time, as returned by now(), until which this member refuses to vote, so that the leader's read lease stays safe. Votes for a leadership
@@ -90,7 +90,7 @@ export class Core {
   readonly votes: Map<MemberId, boolean> = new Map();
   /** True if the leader has told this member to campaign, but the member must first apply its committed configuration entries. */
   campaignOrdered = false;
-  /** The latest granted pre-vote that had to wait for a long write. */
+  /** The latest granted pre-vote whose response had to wait for a slow disk write: that write's id, and the recipient. */
   waitingPreVote: { readonly writeId: number; readonly to: MemberId } | undefined;
   suspicion: LeaderSuspicion | undefined;
   /** The latest term whose leader is known not to use lease reads. */
@@ -204,7 +204,7 @@ export class Core {
   /**
    * True if this member is a voter and may therefore lead.
    *
-   * A member answers vote requests even if this value is false, because it may be a voter in the candidate's newer configuration.
+   * A member responds to vote requests even if this value is false, because it may be a voter in the candidate's newer configuration.
    */
   get isVoter(): boolean {
     return isVoter(this.config, this.id);

@@ -9,14 +9,14 @@
  *           ^        a leader, a higher term,                                       |                        |
  *           +-----  a quorum refused  <---------------------------------------------+------------------------+
  *
- * A pre-candidate asks whether it could win in term + 1 without entering that term, so a member that was cut off returns
- * without deposing anyone. A member that was ordered to campaign (TimeoutNow) skips that [B49]. A follower with a sign that its
- * leader is gone asks without becoming a pre-candidate (suspicion.ts).
+ * A pre-candidate asks whether it could win in term + 1 without entering that term, so a member that was cut off returns without deposing
+ * anyone. A member that was ordered to campaign (TimeoutNow) skips the pre-vote [B49]. A follower with a failure hint about its leader
+ * requests pre-votes without becoming a pre-candidate (suspicion.ts).
  *
  * Two rules are stricter than in etcd-io/raft with asynchronous writes, because a vote is counted while it is written:
- * - A candidate's requests leave only when its own term and vote are durable. Otherwise it could win, send entries, crash,
+ * - A candidate's requests are sent only when its own term and vote are durable. Otherwise it could win, send entries, crash,
  *   forget the term, and win the same term again with other entries at the same positions.
- * - It wins only once its own vote is durable, so every leader is known to have its term on disk.
+ * - A candidate wins only once its own vote is durable, so every leader is known to have its term on disk.
  */
 import { assert } from '@quorate/common/assert';
 import {
@@ -36,24 +36,25 @@ import { appendOwn } from './replication.js';
 import { Progress } from './tracking/progress.js';
 
 const NO_DATA: Uint8Array = new Uint8Array(0);
-/** Most times that terms without a leader double a candidate's election timeout. */
+/** A candidate's election timeout doubles with each term without a leader, at most this many times. */
 const DOUBLINGS_MAX = 5;
 
-/**
- * Why one campaigns: `pre-vote` after a timeout; `election` when the pre-vote was won; `transfer` by the leader's order.
- */
+/** The reason for a campaign: `pre-vote` after a timeout, `election` after winning the pre-vote, `transfer` at the leader's request. */
 export type CampaignKind = 'pre-vote' | 'election' | 'transfer';
 
-/** Draws the timeout anew. A follower does so again when it hears of its leader, since the owner may spread the campaigns after a lost leader. */
+/**
+ * Picks a new random election timeout. A follower repeats this when it learns its leader, because the application's random() may then
+ * stagger the campaigns that follow the loss of a leader.
+ */
 export function drawElectionTimeout(core: Core): void {
   const { electionTicks, random } = core.options;
   if (core.leader !== NO_MEMBER) core.leaderlessTerms = 0;
-  // A candidate waits for two syncs in a row, which may outlast any fixed timeout. A pre-vote needs no sync.
+  // Only a candidate backs off: it waits for two disk syncs in a row, which may outlast any fixed timeout. A pre-vote needs no sync.
   const doublings = core.role === 'candidate' ? core.leaderlessTerms - 1 : 0;
   core.electionTimeout = (electionTicks + random(electionTicks)) * 2 ** Math.min(doublings, DOUBLINGS_MAX);
 }
 
-/** Every change of role begins here. The vote is kept within a term, or it would be given twice [B63]. */
+/** Resets the state for a new role. The vote is kept within a term, or the member could vote twice [B63]. */
 function enterRole(core: Core, role: Role, term: number, leader: MemberId): void {
   assert(Number.isSafeInteger(term) && term >= core.term, () => `term ${term} after ${core.term}`);
   if (term !== core.term) {
@@ -75,7 +76,7 @@ function enterRole(core: Core, role: Role, term: number, leader: MemberId): void
   core.appendsDue = false;
   core.removalInLog = false;
   core.uncommittedBytes = 0;
-  // Reads that wait are dropped without a response: their owner asks again when the leader changes.
+  // Drop pending reads without a response. The application retries them when the leader changes.
   core.reads.reset();
   core.transferee = NO_MEMBER;
   core.transferElapsed = 0;
@@ -108,23 +109,25 @@ function becomeLeader(core: Core): void {
     if (!own) core.peers.push(id);
   }
   core.uncommittedBytes = log.bytesBetween(log.commit, log.lastIndex);
-  // Nobody knows which of the uncommitted entries change the configuration: wait for all of them.
+  // Any uncommitted entry may be a configuration change, so allow no new change until all are applied.
   core.pendingConfigIndex = log.lastIndex;
   const inherited = log.configEntryBetween(log.applied, log.lastIndex);
   if (inherited > 0) noteRemoval(core, decodeConfigChange(log.entry(inherited).data));
-  // Its own entry commits all earlier ones (Raft paper 5.4.2, 8).
+  // Append an entry of the new term. Committing it also commits all earlier entries (Raft paper 5.4.2, 8).
   appendOwn(core, 'normal', core.firstEntry?.() ?? NO_DATA);
 }
 
-/** The change is in the leader's log: does it take the leader's vote away? */
+/** Records whether a configuration change in the leader's log removes the leader from the voters. */
 export function noteRemoval(core: Core, change: ConfigChange): void {
   core.removalInLog = !isVoter(applyConfigChange(core.config, change), core.id);
 }
 
-/** Whether this member may campaign, by itself or ordered: it votes, its state is whole, and its disk works. */
+/**
+ * Returns whether this member may campaign: it is a voter, has no unwritten snapshot or unapplied configuration change, and its disk works.
+ */
 export function mayCampaign(core: Core): boolean {
-  // A snapshot that is not written yet could be forgotten after the election. A committed change that is not applied
-  // yet may say that this member votes no more, or who else does [B12].
+  // An unwritten snapshot could be lost in a crash after the election. A committed but unapplied configuration change may remove this
+  // member from the voters, or change the other voters [B12].
   return (
     core.isVoter && core.log.persistedIndex >= core.log.compactedIndex && !core.hasUnappliedConfig && !core.diskHangs
   );
@@ -135,11 +138,11 @@ export function campaign(core: Core, kind: CampaignKind): void {
   const preVote = kind === 'pre-vote';
   if (preVote) {
     enterRole(core, 'pre-candidate', core.term, NO_MEMBER);
-    // Costs nothing durable, so it counts at once.
+    // A pre-vote needs no disk write, so the member's own counts at once.
     core.votes.set(core.id, true);
   } else {
     enterRole(core, 'candidate', core.term + 1, NO_MEMBER);
-    // Counted in persistedVote, when it is durable.
+    // countOwnVote() counts this vote once it is durable.
     core.vote = core.id;
   }
   requestVotes(core, kind);
@@ -167,8 +170,8 @@ export function requestVotes(core: Core, kind: CampaignKind): void {
 }
 
 /**
- * Repeats the requests of a candidate whose timeout is doubled. Each request restarts the timer of a voter that backs the candidate, so
- * voters stay patient only while the candidate lives. And a lost message does not cost the whole timeout.
+ * Resends the vote requests of a candidate whose timeout is doubled. Each request restarts the election timer of a member that voted for
+ * it, so voters wait longer only while the candidate is alive. Also, a lost message does not cost the whole timeout.
  */
 export function tickCandidate(core: Core): void {
   if (core.leaderlessTerms <= 1 || !core.votes.has(core.id)) return;
@@ -182,7 +185,7 @@ export function countUnreachable(core: Core, id: MemberId): void {
   countVotes(core);
 }
 
-/** A write is durable: if it holds this candidate's vote for itself, that counts from now on. */
+/** Called when a write is durable. Counts the candidate's vote for itself if that write contains the vote. */
 export function persistedVote(core: Core, hardState: HardState): void {
   if (core.role !== 'candidate' || core.votes.has(core.id)) return;
   if (hardState.term !== core.term || hardState.vote !== core.id) return;
@@ -200,21 +203,21 @@ function countVotes(core: Core): void {
   }
 }
 
-/** Late responses change nothing: they count only in the campaign that asked [B28]. */
+/** Counts a vote or pre-vote. Ignores late responses to an earlier campaign [B28]. */
 export function handleVoteResponse(core: Core, message: VoteResponseMessage): void {
   const expected = core.role === 'pre-candidate' ? 'pre-vote-response' : 'vote-response';
   if ((core.role !== 'pre-candidate' && core.role !== 'candidate') || message.type !== expected) return;
   // A granted pre-vote names the term it was granted for.
   if (core.role === 'pre-candidate' && message.granted && message.term !== core.term + 1) return;
-  // Only the first response counts: a doubled message is not a second vote.
+  // Only the first response counts: a duplicated message is not a second vote.
   if (core.votes.has(message.from)) return;
   core.votes.set(message.from, message.granted);
   countVotes(core);
 }
 
 /**
- * Heard from a leader within electionTicks: then nobody can need this member's vote (thesis 4.2.3), and the leader may
- * rely on that (thesis 6.4.1), also after this member has restarted, and however its ticks come.
+ * Returns whether this member must refuse votes because it heard from a leader within electionTicks (thesis 4.2.3). Lease reads rely on
+ * this refusal (thesis 6.4.1), so with them it also holds after a restart and with irregular ticks.
  */
 export function inLease(core: Core): boolean {
   if (core.suspicion !== undefined) return false;
@@ -222,22 +225,26 @@ export function inLease(core: Core): boolean {
   return hasPromised(core);
 }
 
-/** With lease reads: the leader may answer reads because this member votes for nobody, itself included. */
+/** True while the leader's read lease may depend on this member, which must then vote for nobody, itself included. */
 export function hasPromised(core: Core): boolean {
   return core.options.reads === 'lease' && core.now() < core.promisedUntil;
 }
 
-/** The request is of this or a later term. The lease was considered before (raft.ts), and nothing here refreshes it [B47]. */
+/**
+ * Handles a vote or pre-vote request of this or a later term. raft.ts has already checked the leader's lease, and nothing here extends it
+ * [B47].
+ */
 export function handleVoteRequest(core: Core, message: VoteMessage): void {
   const { from, term, type } = message;
   const preVote = type === 'pre-vote';
-  // A vote may be repeated, is free if this term has no leader, and a pre-vote for a later term binds nobody.
+  // The member can vote if it repeats its vote, if it has neither a vote nor a leader in this term, or if this is a pre-vote for a later
+  // term.
   const free =
     core.vote === from || (core.vote === NO_MEMBER && core.leader === NO_MEMBER) || (preVote && term > core.term);
   const granted = free && core.log.isUpToDate(message.lastIndex, message.lastTerm);
   if (granted && preVote && !reservePreVote(core, from)) return;
-  // A granted pre-vote echoes the future term; a refusal has the present one, or members of
-  // different terms would refuse each other for ever [B45].
+  // A granted pre-vote echoes the future term; a refusal carries the current term, or members of different terms would refuse each other
+  // for ever [B45].
   const response: VoteResponseMessage = {
     type: preVote ? 'pre-vote-response' : 'vote-response',
     from: core.id,
@@ -253,8 +260,8 @@ export function handleVoteRequest(core: Core, message: VoteMessage): void {
 }
 
 /**
- * Returns false if another member's grant already waits for a long sync. Both grants would leave at its end, so their receivers would
- * campaign at the same moment, split the vote, and cause this member's next long sync.
+ * Returns false if a pre-vote granted to another member is already waiting for a slow disk sync. Both responses would be sent when the sync
+ * ends, so their recipients would campaign at the same moment, split the vote, and cause another slow sync here.
  */
 function reservePreVote(core: Core, from: MemberId): boolean {
   const write = core.log.writes.oldest;

@@ -79,7 +79,7 @@ function refuseOtherHistory({ log }: Core, { previousIndex, previousTerm, entrie
 
 export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   raiseCommit(core, message.commit);
-  // A leader with lease reads numbers every heartbeat (read-index.ts).
+  // A heartbeat without a round number proves that this leader does not use lease reads (read-index.ts).
   if (message.readContext === 0) core.termWithoutLease = core.term;
   const response = {
     type: 'heartbeat-response',
@@ -98,7 +98,8 @@ export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   const waits = confirmsConfig || isForgetful;
   if (waits) core.sendAfterPersist(response);
   else core.send(response);
-  // On slow disks the leader would hear nobody during that wait, and step down. A response without a round confirms nothing.
+  // If the disk is slow, also respond at once, or the leader would hear from nobody and step down. With round 0, this response confirms
+  // nothing.
   if (waits && core.writingTicks >= options.heartbeatTicks) core.send({ ...response, readContext: 0 });
 }
 

@@ -1,4 +1,4 @@
-/** @quorate/raft: the consensus core. README.md has an example and lists what the calling code (the core's "owner") must do. */
+/** @quorate/raft: the consensus core. README.md has an example and lists what the application must do. */
 
 export {
   applyConfigChange,

@@ -1,11 +1,11 @@
 /**
- * What must hold of a member at any time (checkState) and between two times with one input in between (checkTransition).
+ * Checks one member's invariants: those of each state (checkState), and those across one input (checkTransition).
  *
- * Tests and the simulator call these after every step. They look from outside at what the modules maintain from inside, so
- * they say it again in other words: a mistake has to be made twice to stay hidden. Ids are cited by tests and documents.
+ * Tests and the simulator call these after every step. The checks are written independently of the code that maintains the state, so a
+ * mistake must be made twice to stay hidden. Tests and documents cite these ids:
  *
- *     S1 marks     S2 log      S3 role     S4 leader's progress     S5 configuration     S6 bytes     S7 nothing left over
- *     T1 term      T2 vote     T3 marks    T4 committed stays       T5 leader appends    T6 roles
+ *     S1 index order   S2 log    S3 role                S4 leader's progress   S5 configuration         S6 byte count   S7 no stale state
+ *     T1 term          T2 vote   T3 indexes only grow   T4 commits are final   T5 leader only appends   T6 role changes
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 import { type ConfigState, type MemberId, NO_MEMBER, type Role } from './common/types.js';
@@ -14,7 +14,7 @@ import type { Core } from './core.js';
 import type { LogPosition, RaftLog } from './log/log.js';
 import type { Raft } from './raft.js';
 
-/** What checkTransition compares: cheap to take before every step. */
+/** The fields that checkTransition() compares. They are cheap to capture before every step. */
 export interface RaftSnapshot {
   readonly id: MemberId;
   readonly term: number;
@@ -54,7 +54,7 @@ export function checkState(raft: Raft): void {
   if (core.role === 'leader') checkLeader(core, members);
 }
 
-/** Configurations are never written to: each is looked at once. Its members. */
+/** The members of each configuration that has been checked. Configurations are immutable, so one check is enough. */
 const checkedConfigs = new WeakMap<ConfigState, readonly MemberId[]>();
 
 function checkConfig(config: ConfigState): readonly MemberId[] {
@@ -77,7 +77,7 @@ function checkMarks(core: Core): void {
   assert(writing || persistedIndex === handedToWrite, () => `S1 n${core.id}: nothing is being written, but ${text()}`);
 }
 
-/** Applied entries are final: how far each log's have been looked at. */
+/** The position up to which each log has been checked. Applied entries never change, so one check is enough. */
 const checkedLogs = new WeakMap<RaftLog, LogPosition>();
 
 function checkLog(core: Core): void {
@@ -93,7 +93,7 @@ function checkLog(core: Core): void {
     if (term < termBefore) assertionFailed(`S2 n${core.id}: term ${term} at ${index} after ${termBefore}`);
     if (index === log.applied) checkedLogs.set(log, { index, term });
   }
-  // Those that are applied have no index of their own.
+  // Check only unapplied entries, because applied entries are packed and do not store their index.
   for (let index = log.applied + 1; index <= log.lastIndex; index++) {
     const entry = log.entry(index);
     if (entry.index !== index) assertionFailed(`S2 n${core.id}: entry ${entry.index} stands at ${index}`);
@@ -151,7 +151,7 @@ function checkLeader(core: Core, members: readonly MemberId[]): void {
   );
 }
 
-/** `before` was taken, then the member got one input. Returns what is to be given as `before` after the next one. */
+/** Checks the state change caused by one input since `before` was captured. Returns the `before` for the next input. */
 export function checkTransition(before: RaftSnapshot, raft: Raft): RaftSnapshot {
   if (isAsBefore(before, raft)) return before;
   const after = snapshotState(raft);
@@ -162,7 +162,7 @@ export function checkTransition(before: RaftSnapshot, raft: Raft): RaftSnapshot 
   return after;
 }
 
-/** The rule that does not hold between the two. */
+/** Returns the id of the first invariant that the transition violates, or undefined. */
 function brokenBetween(before: RaftSnapshot, after: RaftSnapshot, raft: Raft): string | undefined {
   const sameTerm = after.term === before.term;
   if (after.term < before.term) return 'T1';
@@ -181,7 +181,7 @@ function brokenBetween(before: RaftSnapshot, after: RaftSnapshot, raft: Raft): s
   return isElected && !(sameTerm && before.role === 'candidate') ? 'T6' : undefined;
 }
 
-/** Nothing that checkTransition compares has changed: most inputs leave a member as it was. */
+/** Returns true if no field that checkTransition() compares has changed, which is the case after most inputs. */
 function isAsBefore(before: RaftSnapshot, { core }: Raft): boolean {
   const { log } = core;
   return (

@@ -132,7 +132,7 @@ export function tickLeader(core: Core): void {
   retire(core);
 }
 
-/** True if a quorum has answered this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot commit. */
+/** True if a quorum has responded to this leader recently (check-quorum, Raft thesis 6.2). A leader without one cannot commit. */
 function quorumIsActive(core: Core): boolean {
   return voteResult(core.config, (id) => id === core.id || core.hears(id)) === 'won';
 }

@@ -3,13 +3,13 @@
  *
  *     messages ---> step()     +------+
  *     time -------> tick()     | Core | ---> ready(): messages, log writes, committed entries, reads
- *     owner ------> propose()  +------+ <--- persisted(), applied()
+ *     caller -----> propose()  +------+ <--- persisted(), applied()
  *
  * This file passes each input to the file that handles it, by term and role (Raft paper, figure 2, "Rules for Servers"):
  *
  *     election.ts       elections                              read-index.ts   linearizable reads
  *     replication.ts    a leader's messages                    transfer.ts     handing over leadership
- *     leader.ts         answers and time at a leader           membership.ts   configuration changes
+ *     leader.ts         responses and ticks at a leader        membership.ts   configuration changes
  *     follower.ts       a leader's messages at a follower      ready.ts        the output
  *     suspicion.ts      elections before the timeout           slow-disk.ts    when a leader resigns over its disk
  *

@@ -3,7 +3,7 @@
  *
  *     readIndex(context)               the read waits for the next Ready
  *     ready()                          sends heartbeat round 7 to all members; the waiting reads get index = commit
- *     a quorum has answered round 7    this member was still the leader after the reads arrived, so it releases them
+ *     a quorum acknowledges round 7    this member was still the leader after the reads arrived, so it releases them
  *
  * Rules:
  * - Reads wait until the leader has committed an entry of its own term. Before that, its commit index may be lower than one that an earlier
@@ -12,14 +12,14 @@
  *   confirm a newer read [B7].
  * - In a joint configuration, a read needs a majority of both the old and the new voters, just as a commit does [B14].
  *
- * A follower's request counts as its own confirmation of that read: when it sent the request, it had not voted in a later term.
- * If the leader and that follower are a quorum, as in a cluster of three, the leader answers at once.
- * The read then takes one round trip instead of two.
+ * A follower's request counts as its own confirmation of that read: when it sent the request, it had not voted in a later term. If the
+ * leader and that follower are a quorum, as in a cluster of three, the leader responds at once. The read then takes one round trip instead
+ * of two.
  *
  * Lease reads (thesis 6.4.1) need no round of their own. After a message from the leader, a follower refuses to vote for electionTicks
- * ticks. So once a quorum has answered a round, the leader holds a lease for electionTicks, counted from when it *sent* the round.
- * The lease is shortened by LEASE_MARGIN_TICKS to allow for clock drift.
- * A TimeoutNow ends the lease, because voters may elect its recipient at any time [B9] [B10].
+ * ticks. So once a quorum has acknowledged a round, the leader holds a lease for electionTicks, counted from when it *sent* the round. The
+ * lease is shortened by LEASE_MARGIN_TICKS to allow for clock drift. A TimeoutNow ends the lease, because voters may elect its recipient at
+ * any time [B9] [B10].
  */
 
 import type { MemberId } from './common/types.js';
@@ -77,12 +77,13 @@ export function heartbeat(core: Core): void {
   const { reads, options } = core;
   const asks = options.reads === 'lease' || core.isRetiring;
   const round = asks ? nextRound(core) : reads.round;
-  // A heartbeat without a round tells followers that this leader has no lease (suspicion.ts). Steady reads must not crowd it out.
+  // A heartbeat with round 0 shows followers that this leader has no read lease (suspicion.ts). Send it even while reads keep rounds
+  // pending.
   if (!asks) broadcastHeartbeat(core, 0);
   if (asks || reads.confirmed < round) broadcastHeartbeat(core, round);
 }
 
-/** Records that a member has answered a heartbeat round. The response proves that the member had not yet voted for another leader. */
+/** Records that a member has acknowledged a heartbeat round. The response proves that the member had not yet voted for another leader. */
 export function acknowledgeRound(core: Core, from: MemberId, round: number): void {
   const { reads } = core;
   if (round === 0 || round <= (reads.acknowledged.get(from) ?? 0)) return;

@@ -1,4 +1,4 @@
-/** Builds a Ready (see types.ts): the batch of messages to send, entries to write and apply, and reads to answer. */
+/** Builds a Ready (see types.ts): the batch of messages to send, entries to write and apply, and reads to serve. */
 
 import type { Entry, HardState, Message, ReadState, Ready, SoftState } from './common/types.js';
 import type { Core } from './core.js';

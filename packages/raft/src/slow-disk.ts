@@ -1,17 +1,23 @@
 /**
- * Decides when a leader resigns over its disk (docs/internals/decisions/0045-slow-is-not-dead.md). An election helps only if the other
- * voters' disks are clearly better, so the leader compares its write of an entry with theirs [C6].
+ * Decides when a leader steps down because its disk is slow (docs/internals/decisions/0045-slow-is-not-dead.md). An election helps only if
+ * the other voters' disks are clearly faster, so the leader compares its time to write an entry with theirs [C6].
  */
 import type { MemberId } from './common/types.js';
 import { committedIndex } from './config/quorum.js';
 import type { Core } from './core.js';
 
-/** A write may wait for the sync before it, so an equal disk can take twice as long as the others. */
+/**
+ * Factor by which the leader's write must be slower than the other voters'. An equally fast disk can take twice as long, waiting for a
+ * previous sync.
+ */
 const SLOWER_FACTOR = 3;
-/** Election timeouts after which a disk counts as dead. Voters that the leader cannot hear may be able to form a majority without it. */
+/**
+ * Election timeouts after which a leader with a stuck write steps down without comparing. Voters that it cannot reach may form a majority
+ * without it.
+ */
 const DEAD_ELECTIONS = 32;
 
-/** Returns whether the leader should make way for another voter. Call it at each tick, because it also times the other voters. */
+/** Returns whether the leader should step down. Call it at each tick, because it also measures the other voters' write times. */
 export function compareDisks(core: Core): boolean {
   const { log, ticks, options } = core;
   if (log.writes.length === 0) return false;
@@ -26,7 +32,7 @@ export function compareDisks(core: Core): boolean {
   return write.othersTicks !== undefined && ownTicks > SLOWER_FACTOR * write.othersTicks + options.electionTicks;
 }
 
-/** The last index that a majority without the leader has stored, or all voters that the leader hears. */
+/** Returns the highest index stored either by a majority that excludes the leader, or by all responsive voters. */
 function indexAtOthers(core: Core, heard: readonly MemberId[]): number {
   const atMajority = committedIndex(core.config, (id) => (id === core.id ? 0 : core.matchOf(id)));
   return Math.max(atMajority, Math.min(...heard.map(core.matchOf)));

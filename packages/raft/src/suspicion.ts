@@ -1,31 +1,36 @@
 /**
- * An election before the timeout, when the owner has a sign that the leader's process is gone
+ * Starts an election before the timeout, when the application has a failure hint that the leader's process is gone
  * (docs/internals/decisions/0039-election-at-once.md).
  *
  *     follower --(suspectLeader)--> follower that suspects --(a quorum grants its pre-vote)--> candidate
  *         ^                                   |
  *         +--(a message from the leader, or the election timeout)
  *
- * The sign may be false. So the member asks for pre-votes as a follower, and keeps its leader, term, vote and election timer.
+ * The hint may be wrong. So the member asks for pre-votes as a follower, and keeps its leader, term, vote and election timer.
  *
- * All followers get the sign at about the same time, and would split the votes. Each therefore backs only the best member that has asked.
+ * All followers get the hint at about the same time, and would split the votes. Each therefore supports only the best-ranked member that
+ * has requested pre-votes.
  */
 import { type MemberId, NO_MEMBER, type VoteMessage, type VoteResponseMessage } from './common/types.js';
 import { voteResult } from './config/quorum.js';
 import type { CandidateRank, Core, LeaderSuspicion } from './core.js';
 import { campaign, mayCampaign, requestVotes } from './election.js';
 
-/** Ticks for which a member backs a rival after the rival's last request. A rival asks at each of its own ticks, which may be late. */
+/**
+ * Ticks for which a member supports a competitor after its last pre-vote request. The competitor resends on each of its ticks, which may be
+ * late.
+ */
 const BACKING_TICKS = 3;
 
 /**
  * Begins to suspect `leader`, and returns whether it did. With `delayTicks` above 0, the member waits that long before it asks for
- * pre-votes, and gives way to any equal log.
+ * pre-votes, and loses ties against members with an equal log.
  */
 export function suspectLeader(core: Core, leader: MemberId, delayTicks: number): boolean {
   if (core.role !== 'follower' || leader === NO_MEMBER || leader !== core.leader) return false;
   if (core.suspicion !== undefined || core.electionElapsed >= core.options.electionTicks) return false;
-  // A leader that is wrongly suspected may still serve reads from a lease, which rests on this member's timeout.
+  // Allow no early election if the leader may use lease reads. A wrongly suspected leader's lease relies on this member waiting out its
+  // timeout.
   if (core.options.reads === 'lease' || core.termWithoutLease !== core.term) return false;
   const rank = delayTicks > 0 ? Number.POSITIVE_INFINITY : core.id;
   core.suspicion = { rank, waitTicks: delayTicks, rival: undefined, granted: new Set() };
@@ -33,7 +38,7 @@ export function suspectLeader(core: Core, leader: MemberId, delayTicks: number):
   return true;
 }
 
-/** Repeats the request, because a voter that has no sign yet drops it silently. */
+/** Resends the pre-vote requests on each tick, because a voter that does not suspect the leader yet ignores them. */
 export function tickSuspicion(core: Core, suspicion: LeaderSuspicion): void {
   if (core.electionElapsed >= core.options.electionTicks) {
     core.suspicion = undefined;
@@ -44,7 +49,10 @@ export function tickSuspicion(core: Core, suspicion: LeaderSuspicion): void {
   ask(core, suspicion);
 }
 
-/** Returns whether to answer a pre-vote request. If this member is the better one, it asks again, now that the sender has a sign too. */
+/**
+ * Returns whether to respond to a competing pre-vote request. If this member ranks higher, it resends its own request instead, because the
+ * sender now suspects the leader too.
+ */
 export function backsRival(core: Core, suspicion: LeaderSuspicion, message: VoteMessage): boolean {
   const { lastTerm, lastIndex, from } = message;
   const claim = { lastTerm, lastIndex, rank: from };

@@ -11,8 +11,8 @@
  *
  * - The leader keeps leading as a non-voter. Its heartbeats announce that the removal is committed.
  * - The leader refuses writes and appends nothing. A longer log would keep it from voting for any other member.
- * - A member persists the commit index before answering such a heartbeat (follower.ts). Once a quorum of the new configuration has
- *   answered, no crash can undo the removal.
+ * - A member persists the commit index before acknowledging such a heartbeat (follower.ts). Once a quorum of the new configuration has
+ *   done so, no crash can undo the removal.
  * - Finally, the leader orders the voter with the longest log to campaign, and steps down.
  */
 

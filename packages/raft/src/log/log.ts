@@ -254,7 +254,7 @@ export class RaftLog {
     return page;
   }
 
-  /** Takes back the entries that were handed out and not applied. The next batch begins with them. */
+  /** Rewinds `handedToApply`, so that the next Ready again contains the entries that the application has not applied. */
   takeBackUnapplied(): void {
     this.handedToApply = this.applied;
   }
@@ -282,7 +282,7 @@ export class RaftLog {
     return this.handedToWrite < this.lastIndex;
   }
 
-  /** Returns the entries that have not yet been passed to the application for writing to disk. Call handedOut() afterwards. */
+  /** Returns the entries that have not yet been passed to the application for writing to disk. Call trackWrite() afterwards. */
   takeEntriesToWrite(): readonly Entry[] {
     const entries = this.slice(this.handedToWrite + 1, Number.POSITIVE_INFINITY);
     this.handedToWrite = this.lastIndex;

@@ -138,7 +138,7 @@ export class PackedEntries {
 
   /**
    * Reserves contiguous space for an entry's data at the write position (`#end`), and returns the buffer (slab) that contains the space. If
-   * the current slab has too little room, the write position first moves to the next slab.
+   * the current slab has too little space, the write position first moves to the next slab.
    */
   #reserve(bytes: number): Uint8Array {
     const free = SLAB_BYTES - (this.#end % SLAB_BYTES);

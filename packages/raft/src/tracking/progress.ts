@@ -66,7 +66,7 @@ export class Progress {
   /**
    * True if the member has sent a message since the leader last cleared this flag, which happens once per election timeout.
    *
-   * A newly added member starts with true, because it has had no time to answer. After an election, all followers start with false.
+   * A newly added member starts with true, because it has had no time to respond. After an election, all followers start with false.
    */
   recentlyActive = true;
   /** Tick of the member's last message. Initially the tick at which this Progress was created. */
@@ -78,7 +78,7 @@ export class Progress {
    * heartbeat response. So lost messages cannot stall replication forever.
    */
   probeSent = false;
-  /** True if an unanswered probe has exceeded SMALL_PROBE_BYTES. Its entries may still be crossing a narrow link, or being synced. */
+  /** True if an unanswered probe has exceeded SMALL_PROBE_BYTES. Its entries may still be crossing a slow link, or being synced. */
   hasLargeProbe = false;
   learner: boolean;
   /** Append messages in flight. Invariant: empty outside `replicate`. */

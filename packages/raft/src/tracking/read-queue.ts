@@ -29,7 +29,7 @@ export class ReadQueue {
   /** Number of the latest heartbeat round. Round numbers are never reused within a term. */
   round = 0;
   confirmed = 0;
-  /** The latest heartbeat round that each member has answered. */
+  /** The latest heartbeat round that each member has acknowledged. */
   readonly acknowledged: Map<MemberId, number> = new Map();
   /** Send times of heartbeat rounds, used to compute the lease. At most one round is recorded per tick. */
   sentAt: { readonly round: number; readonly tick: number; readonly time: number }[] = [];
