@@ -13,7 +13,7 @@ export interface RateLimitStoreOptions extends AdapterOptions {
   readonly prefix?: string | undefined;
 }
 
-/** A client's current window. */
+/** A client's request count in its current rate-limit window, and the time at which the window ends. */
 export interface ClientHits {
   readonly totalHits: number;
   readonly resetTime: Date;
@@ -84,7 +84,7 @@ function textIn(result: OperationResult): string | undefined {
   return result.kind === 'put' ? result.value?.toString() : undefined;
 }
 
-/** The two keys may expire a moment apart. A window without its end is about to end. */
+/** The `ends/` key may expire just before the `hits/` key. A missing `end` therefore means that the window ends now. */
 function hitsOf(count: string | undefined, end: string | undefined): ClientHits {
   return { totalHits: Number(count), resetTime: new Date(Math.max(Date.now(), Number(end ?? 0))) };
 }

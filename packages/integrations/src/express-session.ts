@@ -10,7 +10,9 @@ const Base: typeof session.Store = session.Store;
 /** Keeps the sessions of express-session: `session({ store: new SessionStore(store), ... })`. */
 export class SessionStore extends Base {
   readonly #sessions: WebSessions<SessionData>;
-  /** The id under which each object was found or saved. Saving such an object again must not undo a logout. */
+  /**
+   * The id under which each session object was loaded or saved. Saving it again must not recreate a session that a logout has destroyed.
+   */
   readonly #storedAs = new WeakMap<object, string>();
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: SessionStoreOptions) {

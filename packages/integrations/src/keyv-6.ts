@@ -1,13 +1,13 @@
 /**
  * The entries of one namespace under Keyv 6.
  *
- * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release 0.8.0 stored those
- * of Keyv 6 at a *former* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry counts until it is written again.
+ * Entries have the keys that Keyv 5 gives them, `NAMESPACE/NAMESPACE:KEY`, so both versions share their data. Release 0.8.0 stored those of
+ * Keyv 6 at a *legacy* key, `/NAMESPACE::KEY` or `/KEY`. Such an entry is still read until it is written again.
  */
 import { type Operation, op } from '@quorate/api';
 import { expiry, type Prefixed } from './prefixed.js';
 
-/** The namespace of a Keyv 5 that names none. */
+/** Keyv 5's default namespace. */
 const DEFAULT_NAMESPACE = 'keyv';
 
 export class Namespace {
@@ -48,7 +48,10 @@ export class Namespace {
     for await (const entry of this.#below(this.#former)) if (this.#ownsFormer(entry[0])) yield entry;
   }
 
-  /** The former keys of all namespaces lie among those of a Keyv without one. */
+  /**
+   * Returns whether the legacy key belongs to this namespace. Without a namespace, the legacy prefix `/` also matches others'
+   * `/NAMESPACE::KEY`.
+   */
   #ownsFormer(key: string): boolean {
     return this.#former !== '/' || !key.includes('::');
   }

@@ -20,18 +20,18 @@ const ADVICE = 'give each Keyv its own KeyvStore';
 
 /** Keeps the entries of one Keyv, version 5 or 6: `new Keyv(new KeyvStore(store))`. */
 export class KeyvStore {
-  /** Keyv offers `iterator()` only for the dialects on its list, and Quorate speaks this one. */
+  /** Keyv offers `iterator()` only for a fixed list of store dialects, which includes etcd. */
   readonly opts: Record<string, unknown> = { dialect: 'etcd' };
   /** Set by Keyv. */
   declare namespace?: string | undefined;
   readonly #keys: Prefixed;
-  /** The namespace of each Keyv that has taken this store. */
+  /** The namespace of each Keyv that uses this store. */
   readonly #namespaces: (string | undefined)[] = [];
-  /** True between the two steps with which a Keyv takes a store: it calls on(), and sets the namespace. */
+  /** True while a Keyv 5 is attaching to this store: it has called on(), but has not set the namespace yet. */
   #isBeingTaken = false;
-  /** The number of Keyvs of version 6 that have taken this store. */
+  /** The number of Keyv 6 instances that use this store. */
   #keyv6Count = 0;
-  /** The step that is due once a Keyv 6 has inspected this store. */
+  /** Callback that on() runs after a Keyv 6 has checked which methods this store has. */
   #afterInspection: (() => void) | undefined;
 
   constructor(store: Store | PromiseLike<Store> | (() => Store | PromiseLike<Store>), options?: KeyvStoreOptions) {
@@ -51,7 +51,7 @@ export class KeyvStore {
     Object.defineProperty(this, 'capabilities', { get: () => this.#prepareForKeyv6() });
   }
 
-  /** Keyv asks for `error` events. There are none, because a call that fails rejects. */
+  /** Keyv subscribes to `error` events here. None are emitted, because failed calls reject. */
   on(): this {
     this.#afterInspection?.();
     this.#afterInspection = undefined;
@@ -90,13 +90,14 @@ export class KeyvStore {
 
   /**
    * Keyv 6 sets `namespace` and sends bare keys if a store has all the methods below, and otherwise sends `NAMESPACE::KEY`. Bare keys can
-   * belong to one Keyv only, so every later Keyv finds a method missing. Keyv 5 must find none: it would skip its hooks and error handling.
+   * belong to one Keyv only, so hasMany() is hidden from every later Keyv. Keyv 5 must not see these methods, or it would skip its hooks
+   * and error handling.
    */
   #prepareForKeyv6(): undefined {
     if (this.#afterInspection !== undefined) return;
     const has = async (key: string): Promise<boolean> => (await this.get(key)) !== undefined;
     const methods = {
-      // Keyv takes a store for a Map unless has() is declared `async`.
+      // Keyv mistakes a store for a Map unless has() is declared `async`.
       has,
       hasMany: (keys: readonly string[]) => Promise.all(keys.map(has)),
       setMany: (entries: readonly Entry[]) =>
@@ -116,7 +117,7 @@ export class KeyvStore {
     };
   }
 
-  /** Returns the keys among which an entry is stored, and its name there. */
+  /** Returns the key space that stores an entry, and the entry's key within it. */
   #placeOf(key: string): readonly [Prefixed | Namespace, string] {
     if (this.#keyv6Count === 0) return [this.#keys, this.#folderOf(key) + key];
     const end = this.#keyv6Count > 1 ? key.indexOf('::') : -1;
@@ -124,19 +125,25 @@ export class KeyvStore {
     return [new Namespace(this.#keys, key.slice(0, end)), key.slice(end + 2)];
   }
 
-  /** The first Keyv 6 calls clear() as a later one without a namespace does, and iterator() as a later one with the same namespace. */
+  /**
+   * Returns the first Keyv 6's namespace. Throws if the caller is ambiguous: the first Keyv's clear() looks like that of a later Keyv
+   * without a namespace, and its iterator() like that of a later Keyv with the same namespace.
+   */
   #firstNamespace(): Namespace {
     if (this.#keyv6Count > 1 && this.namespace)
       throw invalid(`this KeyvStore cannot tell which Keyv wants to clear or list ${this.namespace}; ${ADVICE}`);
     return new Namespace(this.#keys, this.namespace);
   }
 
-  /** The name is escaped, so that no namespace lies inside another. */
+  /** Returns the key prefix of the key's namespace. The name is escaped, so that no namespace's prefix contains another's. */
   #folderOf(key: string): string {
     return `${encodeURIComponent(this.#namespaceOf(key) ?? '')}/`;
   }
 
-  /** Keyv 5's own tests share a store between namespaces. A key then shows its namespace, but clear() does not say whose it is. */
+  /**
+   * Returns a key's namespace. If namespaces share the store, as in Keyv 5's own tests, the key's prefix decides. clear() has no key, and
+   * then throws.
+   */
   #namespaceOf(key: string): string | undefined {
     const distinct = new Set(this.#namespaces);
     const owners = distinct.size > 1 ? [...distinct].filter((one) => key.startsWith(`${one}:`)) : [this.namespace];

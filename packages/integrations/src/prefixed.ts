@@ -1,4 +1,4 @@
-/** The base of all adapters: a store that may come later, and the prefix of their keys in it. */
+/** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
 import type { Store } from '@quorate/api';
 import { STORED_MS_MAX, type Table } from '@quorate/api/arguments/checks';
 import { checks } from '@quorate/api/arguments/kinds';
@@ -46,7 +46,9 @@ export class Prefixed {
     return this.#store;
   }
 
-  /** Runs a write. The libraries do not retry, so a store without sessions gets one repetition after a lost response. */
+  /**
+   * Runs a write. The adapted libraries do not retry, so after a lost response this retries once if the store does not deduplicate writes.
+   */
   async write<Result>(send: Send<Result>, repeat: Send<Result> = send): Promise<Result> {
     const store = await this.store;
     return (await withFallback(store, {}, (_, isRepeated) => (isRepeated ? repeat : send)(store), 1)).result;
@@ -60,7 +62,7 @@ export class Prefixed {
     return (await (await this.store).kv.range({ key: this.prefix + key, countOnly: true })).count > 0;
   }
 
-  /** A time to live that is over deletes the key. `repeat` replaces the second put after a lost response. */
+  /** Writes a value, or deletes the key if `ttlMs` is not positive. After a lost response, `repeat` runs instead of a second put. */
   async set(key: string, value: string | Uint8Array, ttlMs: number = Infinity, repeat?: Send<unknown>): Promise<void> {
     if (ttlMs <= 0) await this.delete(key);
     else await this.write(({ kv }) => kv.put(this.prefix + key, value, expiry(ttlMs)), repeat);
@@ -70,12 +72,12 @@ export class Prefixed {
     return (await this.write(({ kv }) => kv.delete(this.prefix + key))).deleted > 0;
   }
 
-  /** Deletes the keys that begin with `below`. */
+  /** Deletes the keys that begin with `subPrefix`. */
   async clear(below: string): Promise<void> {
     await this.write(({ kv }) => kv.deleteRange({ prefix: this.prefix + below }));
   }
 
-  /** Yields the keys that begin with `below`, and their values. */
+  /** Yields the keys that begin with `subPrefix`, and their values. */
   async *scan(below: string, keysOnly: boolean = false): AsyncGenerator<[string, Buffer], void, undefined> {
     for await (const { key, value } of (await this.store).kv.scan({ prefix: this.prefix + below, keysOnly })) {
       yield [key.toString().slice(this.prefix.length), value];

@@ -40,19 +40,21 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   async set(id: string, session: Session): Promise<void> {
-    // A repetition may come seconds later, so it creates no session: the user may have logged out meanwhile.
+    // A retry may come seconds later, so it creates no session: the user may have logged out meanwhile.
     const repeat = async (store: Store): Promise<void> => {
       for (;;) {
         const outcome = await this.#attempt(store, id, () => session);
         if (outcome === 'declined') throw new Error('the session does not exist');
-        // The write that has overtaken this one may be a touch(), which stores the old data again.
+        // Retry after a conflict: the concurrent write may be a touch(), which stores the old data again.
         if (outcome === 'written') return;
       }
     };
     await this.keys.set(id, JSON.stringify(session), this.#ttlMsOf(session), repeat);
   }
 
-  /** Like set(), but a session that has been destroyed or has expired stays so. Its end then counts as the later event. */
+  /**
+   * Like set(), but does not recreate a destroyed or expired session. The write then counts as having happened before the session ended.
+   */
   async replace(id: string, session: Session): Promise<void> {
     const key = this.keys.prefix + id;
     const ttlMs = this.#ttlMsOf(session);
@@ -61,7 +63,7 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Replaces a session with what `change` makes of it, unless that is undefined, and resolves with whether it did. A session that another
+   * Replaces a session with the result of `change`, unless that is undefined, and resolves with whether it did. A session that another
    * request has destroyed meanwhile stays destroyed.
    */
   async update(id: string, change: Change<Session>): Promise<boolean> {
@@ -72,8 +74,8 @@ export class WebSessions<Session extends StoredSession> {
   }
 
   /**
-   * Gives a session a later cookie. One attempt is enough: a request that has written the session meanwhile has also prolonged it, and a
-   * browser's parallel requests would otherwise retry against each other.
+   * Extends a session by replacing its cookie. One attempt is enough: a request that has written the session meanwhile has also prolonged
+   * it, and a browser's parallel requests would otherwise retry against each other.
    */
   async touch(id: string, cookie: Session['cookie']): Promise<void> {
     await this.keys.write((store) => this.#attempt(store, id, (stored) => ({ ...stored, cookie })));

@@ -86,7 +86,7 @@ export function storageDriver(
 
 type Batches = AsyncIterable<WatchBatch>;
 
-/** Reports changes until the watch ends. After a compaction or a restore it begins anew, because unstorage has no event for a gap. */
+/** Reports changes until the watch ends. After a compaction or a restore it opens a new watch, because unstorage has no event for a gap. */
 async function forward(first: Batches, anew: () => Batches, prefix: string, onChange: OnChange): Promise<void> {
   for (let batches = first; ; batches = anew()) {
     try {
