@@ -173,7 +173,7 @@ export abstract class Store extends BasicStore implements AsyncDisposable {
     await this.task(schedule(this, name, pattern, work, options));
   }
 
-  /** Returns a handle that shows, triggers and pauses a schedule, without taking part in it. */
+  /** Returns a handle that inspects, triggers and pauses a schedule, without executing its runs. */
   scheduled(name: string): Schedule {
     return new Schedule(this, name);
   }

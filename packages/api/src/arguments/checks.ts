@@ -39,7 +39,7 @@ export class Checks {
     return this.#invalid(`${problem} ${shown(given)}${hint(given, known) || `; there are ${known.join(', ')}`}`);
   }
 
-  /** Builds a check from the predicate `isOf`. `allowed` describes the valid values in the error's message. */
+  /** Builds a check from the predicate `isValid`. `allowed` describes the valid values in the error's message. */
   kind<Value>(allowed: string, isOf: (value: unknown) => boolean): Check<Value> {
     return (name, value) => {
       if (!isOf(value)) throw this.wrong(name, value, allowed);
@@ -102,7 +102,7 @@ export class Checks {
     };
   }
 
-  /** An AbortSignal, judged by its shape: it may come from a polyfill, and callers often pass the AbortController instead. */
+  /** An AbortSignal, recognized by its shape: it may come from a polyfill, and callers often pass the AbortController instead. */
   readonly signal: Check<AbortSignal> = this.kind("an AbortSignal, such as an AbortController's signal", (value) => {
     const { aborted, addEventListener, removeEventListener } = (value ?? {}) as Partial<AbortSignal>;
     return (
@@ -150,7 +150,7 @@ export class Checks {
   readonly key: Check<Uint8Array> = (name, value) => ownBytes(this.givenKey(name, value));
 
   /**
-   * Checks the options of the function `owner`. An option that is set to undefined stays in the copy, because selection.ts refuses
+   * Checks the options of the function named `method`. An option that is set to undefined stays in the copy, because selection.ts refuses
    * undefined for options that select keys.
    */
   optionsOf<Options extends object>(owner: string, given: unknown, table: Table<Options>): Options {

@@ -1,6 +1,6 @@
 /**
- * A facade's differences from the common interface: the class of its errors, and the options that it adds or lacks. With a dialect, `Client`
- * and an embedded member use the same Kv, Txn, watch and leases as every other store.
+ * Describes how a facade (`Client`, `member.kv`) differs from the common Store API: its error class, and the options that it adds or lacks.
+ * The facades can thus use the same Kv, Txn, watch and leases as every other store.
  */
 import { StoreError } from '../common/errors.js';
 import type { Check, Table } from './checks.js';
@@ -14,13 +14,13 @@ export class Dialect {
   readonly #tableOf: (owner: string, table: AnyTable) => AnyTable;
   readonly #tables = new Map<string, AnyTable>();
 
-  /** `tableOf` returns the facade's options of the method `owner`, given the common ones. It is called once for each method. */
+  /** `tableOf` takes a method's name and common options, and returns the facade's options for it. It is called once for each method. */
   constructor(errorOf: (error: StoreError) => StoreError, tableOf: (owner: string, table: AnyTable) => AnyTable) {
     this.errorOf = errorOf;
     this.#tableOf = tableOf;
   }
 
-  /** Calls a function that checks its arguments. */
+  /** Calls a validating function, and converts its error to the facade's class. */
   check<One, Other, Value>(check: (one: One, other: Other) => Value, one: One, other: Other): Value {
     try {
       return check(one, other);
@@ -49,7 +49,7 @@ export class Dialect {
   }
 }
 
-/** The common interface itself. */
+/** The dialect of the common Store API, which changes no error and no option. */
 export const COMMON: Dialect = new Dialect(
   (error) => error,
   (_, table) => table,

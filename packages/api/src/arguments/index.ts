@@ -1,4 +1,4 @@
-/** What the member and the client need to check their arguments. */
+/** The argument validation that the member and the client share. */
 export * from './checks.js';
 export { Dialect } from './dialect.js';
 export * from './selection.js';

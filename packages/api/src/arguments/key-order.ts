@@ -1,4 +1,4 @@
-/** Compares keys with ranges. Keys are compared as their ids (see idOf), which sort like their bytes. */
+/** Compares keys with ranges. Keys are compared as binary strings (see keyIdOf), which sort like their bytes. */
 import { idOf } from '../common/octets.js';
 import type { KeyRange } from './selection.js';
 
@@ -33,7 +33,7 @@ export function successorOf(key: Uint8Array): Uint8Array {
   return next;
 }
 
-/** Returns the part of a range that a reader in this direction meets after `last`, or undefined if no key can follow. */
+/** Returns the part of a range that remains after the key `last` in the given sort order, or undefined if no key can follow. */
 export function rangeAfter(range: KeyRange, last: Uint8Array | undefined, isDescending: boolean): KeyRange | undefined {
   if (last === undefined || last.length === 0) return range;
   const [span, id] = [spanOf(range), idOf(last)];

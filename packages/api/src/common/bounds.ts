@@ -29,8 +29,8 @@ type BoundsError = new (
 ) => StoreError;
 
 /**
- * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing. It may
- * call `restart` to count the timeout anew.
+ * Runs `work`, and rejects on timeout or abort. The work itself is not cancelled, and must reject instead of throwing. It may call
+ * `restart` to reset the timeout.
  *
  * The timeout or abort error includes `outcome`, which tells the caller whether the request may have been applied.
  */

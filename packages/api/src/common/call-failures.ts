@@ -3,7 +3,7 @@ import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Outcome } from './errors.js';
 
-// The simulator plays a server with these.
+// Re-exported for the simulator's fake server.
 export { ETCD_ERRORS, type EtcdErrorName, GRPC_CODES } from '@quorate/proto';
 export { sessionLostMessage } from '@quorate/proto/tickets';
 
@@ -17,7 +17,7 @@ export interface CallFailure extends ErrorStatus {
    */
   readonly stage: 'unsent' | 'sent' | 'answered';
   readonly cause?: unknown;
-  /** Whether the store has recorded this error under the write's ticket, so that no attempt at the write is applied. */
+  /** Whether the store has recorded this error under the write's request id, so that no attempt at the write is applied. */
   readonly isFinal?: boolean;
   /** Milliseconds after which the server may take the request, from its `retry-after`. */
   readonly retryAfterMs?: number | undefined;

@@ -1,9 +1,9 @@
 /**
- * Repeats an optimistic write, which reads first and commits only if nothing that it read has changed.
+ * Retries an optimistic write, which reads first and commits only if nothing that it read has changed.
  *
- * If n callers change one key and all repeat at once, each round has one winner, which makes n² attempts. So the callers of one store take
- * turns (turns.ts) once one of them has lost. Only one caller of each process then competes, and processes keep out of each other's way by random
- * pauses. Turns and pauses only save attempts: the commit's conditions alone make a write correct.
+ * If n callers change one key and all retry at once, each round has one winner, which makes n² attempts. So after a conflict, the callers
+ * of one store queue for in-process locks on their keys (local-locks.ts). Only one caller of each process then competes, and processes
+ * avoid each other by random backoff. Locks and backoff only save attempts: the commit's conditions alone make a write correct.
  */
 import { type Bounds, bounded } from './bounds.js';
 import { type Clock, pause } from './clock.js';
@@ -16,27 +16,27 @@ export const CONFLICT: unique symbol = Symbol('conflict');
 export interface OptimisticWrite<Result> {
   readonly left: () => Bounds;
   /**
-   * One attempt, which must fail once the bounds are reached. Just before its commit, it gives `mayCommit` the names of what it has both read
-   * and changed. If that returns false, the attempt ends as a conflict.
+   * Makes one attempt, which must fail on timeout or abort. Just before its commit, it gives `mayCommit` the keys that it has both read and
+   * changed. If that returns false, the attempt ends as a conflict.
    */
   attempt(mayCommit: (names: readonly string[]) => boolean): Promise<Result | typeof CONFLICT>;
-  /** Returns the error of a write that conflicts have left no time. `busy` is the name for which it had to wait, if any. */
+  /** Returns the error for a write that ran out of time because of conflicts. `hotKey` is the key for which it had to wait, if any. */
   refusal(busy: string | undefined): Error;
 }
 
-/** Milliseconds after which a turn no longer holds up the next caller. Its function may hang, always lose, or wait for that very caller. */
+/** Milliseconds after which a local lock is released by force. Its holder may hang, always conflict, or wait for the next caller. */
 const TURN_MS_MAX = 1_000;
 const PAUSE_MS_MAX = 100;
 /** The longest pause after a conflict, as a multiple of the attempt's duration. */
 const PAUSE_ATTEMPTS = 2;
 /**
- * The share of turns that end with a gap, and the gap as a multiple of the attempt's duration. A process whose callers commit without a
- * gap would always beat a slower one, and would never notice.
+ * The probability of an idle gap after a commit, and the gap's length as a multiple of the attempt's duration. A process whose callers
+ * commit without a gap would starve a slower process, and would never notice.
  */
 const GAP_CHANCE = 1 / 16;
 const GAP_ATTEMPTS = 4;
 
-/** Whether the error reports the end of these bounds, and not that of another call's. Timers may fire a moment early. */
+/** Whether the error is the timeout of this deadline, and not of another call's. Timers may fire a moment early. */
 export function isOutOfTime(error: unknown, { deadlineMs = Infinity }: Bounds): boolean {
   return error instanceof StoreError && error.code === 'timeout' && deadlineMs <= 5;
 }
@@ -76,7 +76,7 @@ export class Contention {
     return result;
   }
 
-  /** Waits for a turn, and makes attempts in it. Returns CONFLICT if the time is too short. */
+  /** Waits for the local locks, and makes attempts while holding them. Returns CONFLICT if too little time remains. */
   async #inTurn<Result>(
     write: OptimisticWrite<Result>,
     line: Line<TurnTaker>,
@@ -121,7 +121,7 @@ export class Contention {
     return CONFLICT;
   }
 
-  /** A timer would lengthen a shorter pause to a millisecond. */
+  /** Skips pauses below a millisecond, which a timer would round up. */
   async #pause(delayMs: number, signal?: AbortSignal): Promise<void> {
     if (delayMs >= 1) await pause(this.#clock, Math.min(delayMs, PAUSE_MS_MAX), signal);
   }

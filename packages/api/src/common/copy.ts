@@ -29,11 +29,14 @@ function frozen(value: object, copy: object): object {
 
 /** The input from which a schema has made a value. */
 interface Origin {
-  /** The parsed JSON at the value's place, or undefined where the schema has filled in a default. */
+  /** The parsed JSON at the value's path, or undefined where the schema has filled in a default. */
   readonly stored: unknown;
 }
 
-/** Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. That is no default. */
+/**
+ * Whether a transform has turned a stored string, number or boolean into the value, as in `(name) => PLANS[name]`. Such a value is a shared
+ * constant, not a default.
+ */
 function isLookedUp({ stored }: Origin): boolean {
   return stored !== undefined && typeof stored !== 'object';
 }

@@ -1,15 +1,16 @@
 /**
- * The one fallback for a write that has lost its response and had no session: at etcd, in a browser, or below cluster version 7. Only the
- * backend repeats a numbered write, because a repetition from above would get a new number (docs/internals/decisions/0041-client-sessions.md).
+ * Retries a write that lost its response and had no request id: with etcd, in a browser, or below cluster version 7. Only the backend
+ * retries a deduplicated write, because a retry from a higher layer would get a new request id
+ * (docs/internals/decisions/0041-client-sessions.md).
  */
 import { type Bounds, budget } from './bounds.js';
 import type { Clock } from './clock.js';
 import { StoreError } from './errors.js';
 
-/** An adapter and its store may come from different bundles. */
+/** A global symbol, because a framework adapter and its store may come from different bundles. */
 const NUMBERED = Symbol.for('quorate.numbered');
 
-/** Marks the error of a numbered write, which the backend has repeated for as long as that could help. */
+/** Tags the error of a deduplicated write, which the backend has already retried, so that withFallback() does not retry it. */
 export function numbered(error: unknown): unknown {
   if (error instanceof StoreError && error.outcome === 'unknown')
     Object.defineProperty(error, NUMBERED, { value: true });
@@ -20,11 +21,11 @@ export interface Written<Result> {
   readonly result: Result;
   /** The error of the first attempt, if that attempt may have been applied. */
   readonly doubt: StoreError | undefined;
-  /** Returns what is left of the call's time. */
+  /** Returns the call's remaining time and its signal. */
   readonly left: () => Bounds;
 }
 
-/** Runs a write that tolerates a repetition. If no repetition succeeds, the outcome stays unknown, whatever they have failed with. */
+/** Runs a write that is safe to repeat, and retries if its outcome is unknown. If no retry succeeds, throws the first attempt's error. */
 export async function withFallback<Result>(
   { clock, callTimeoutMs }: { readonly clock: Clock; readonly callTimeoutMs?: number | undefined },
   call: Bounds,

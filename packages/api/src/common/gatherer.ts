@@ -1,13 +1,13 @@
 /**
- * Lets small writes of one kind share a transaction, because a request costs a member more than such a write. A write goes at once unless
- * another is in flight. It then waits for those that follow in the same turn of the event loop.
+ * Batches small writes of one kind into a transaction, because a request's overhead costs a member more than such a write. A write is sent
+ * at once unless another is in flight. It then waits for the writes that follow in the same iteration of the event loop.
  */
 import type { Bounds } from './bounds.js';
 import { StoreError } from './errors.js';
 import { onAbort } from './signals.js';
 import { CALLS } from './tracing.js';
 
-/** Sends writes in one transaction, and returns an answer for each. */
+/** Sends writes in one transaction, and returns a result for each. */
 export type Send<Item, Answer> = (items: readonly Item[]) => Promise<readonly (Answer | Promise<Answer>)[]>;
 
 interface Gathered<Item, Answer> {
@@ -16,10 +16,10 @@ interface Gathered<Item, Answer> {
   readonly reject: (error: unknown) => void;
 }
 
-/** The kinds of error that one write can bring upon the others in its transaction. */
+/** The kinds of error with which a single write can fail its whole batch. The writes are then retried one by one. */
 const CONTAGIOUS: readonly string[] = ['no-space', 'denied', 'invalid'];
 
-/** Whether a call may share a request. A deadline, a signal and a trace belong to one call. */
+/** Whether a call may be batched with others. A deadline, a signal and a trace belong to one call. */
 export function mayShare({ signal, deadlineMs }: Bounds): boolean {
   return signal === undefined && deadlineMs === undefined && !CALLS.isOn;
 }

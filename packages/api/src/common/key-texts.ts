@@ -1,4 +1,4 @@
-/** Names keys in messages. */
+/** Formats keys for error messages. */
 
 /** The most names that a message lists. */
 const LISTED_MAX = 3;

@@ -1,20 +1,21 @@
 /**
- * Marks the requests that the library makes for itself, and whose size the caller cannot choose. A client limits their time without a byte,
- * not their whole time: on a narrow link, each retry would discard what has arrived, and none would end. A `deadlineMs` stays a deadline.
+ * Gives an idle timeout to the library's internal requests, whose size the caller cannot choose. The client then limits the time without
+ * traffic, not the total time: on a slow link, each retry would discard what has arrived, and none would finish. An explicit `deadlineMs`
+ * still limits the total time.
  */
 
 /** The key is a symbol, so that it passes through the options of public calls without being one of them. */
 export const ON_PROGRESS: unique symbol = Symbol.for('quorate.onProgress');
 
-/** Receives the number of bytes that the present attempt has moved. */
+/** Receives the number of bytes that the current attempt has transferred. */
 export type OnProgress = (bytes: number) => void;
 
-/** Returns the options with the mark. */
+/** Returns a copy of the options that asks for an idle timeout in place of the default deadline. */
 export function patient<Options extends object>(options: Options, onProgress: OnProgress = () => {}): Options {
   return { ...options, [ON_PROGRESS]: onProgress };
 }
 
-/** Returns the listener of options that have the mark and no deadline. */
+/** Returns the progress listener that withIdleTimeout() has set, unless the options have a deadline. */
 export function onProgressOf(options: {
   readonly deadlineMs?: number;
   readonly [ON_PROGRESS]?: OnProgress;
@@ -25,7 +26,7 @@ export function onProgressOf(options: {
 /** Number of retries in which every byte is progress, so that a long read outlasts a restart of its member. */
 const FREE_RETRIES = 2;
 
-/** Calls the listener for progress. A later retry must get further than all before it, because a proxy may end each at the same point. */
+/** Filters progress reports. After FREE_RETRIES, a retry must get further than before, because a proxy may cut each at the same byte. */
 export function whenFurther(listener: OnProgress): OnProgress {
   let [mostBytes, retries] = [0, 0];
   return (bytes) => {

@@ -1,9 +1,9 @@
 /**
- * Reads the JSON records that recipes keep in keys. Any client can write such a key, so a record is input: its size is limited before it is
- * parsed, and only fields of the expected type are passed on.
+ * Reads the JSON records that recipes keep in keys. Any client can write such a key, so a record is untrusted input: its size is limited
+ * before it is parsed, and only fields of the expected type are passed on.
  */
 
-/** Longest record that describes a process or its runs. Ten runs with the longest errors take about half of it. */
+/** Size limit of a record about a process or a schedule's runs. Ten runs with the longest errors take about half of it. */
 export const RECORD_BYTES_MAX: number = 64 * 1024;
 /** Longer texts of a record are cut to this length. */
 export const TEXT_CHARS_MAX = 1_000;
@@ -18,7 +18,7 @@ type FieldType = 'string' | 'number' | 'boolean';
 /** The type of each field. */
 export type FieldTypes<Value> = { readonly [Name in keyof Value]-?: FieldType };
 
-/** Returns undefined if the bytes are too many, or are not JSON. */
+/** Returns undefined if the input exceeds `bytesMax` or is not JSON. */
 export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX): unknown {
   try {
     return bytes.length > bytesMax ? undefined : JSON.parse(DECODER.decode(bytes));
@@ -27,7 +27,7 @@ export function recordIn(bytes: Uint8Array, bytesMax: number = RECORD_BYTES_MAX)
   }
 }
 
-/** Returns undefined unless the bytes are UTF-8. Any other key would get the name of a different one. */
+/** Returns undefined for invalid UTF-8, because lossy decoding would give two keys the same text. */
 export function wholeTextOf(key: Uint8Array): string | undefined {
   try {
     return STRICT_DECODER.decode(key);
@@ -41,11 +41,11 @@ export function isNumber(value: unknown): value is number {
 }
 
 export function clipped(text: string, charsMax: number = TEXT_CHARS_MAX): string {
-  // A slice keeps its whole source in memory, and even a short text may be one.
+  // Force a copy: in V8, a sliced string keeps its whole source in memory, and even a short input may be such a string.
   return text.slice(0, charsMax).split('').join('');
 }
 
-/** Copies the fields that have the right type. Returns undefined if one of the `needed` fields has not. */
+/** Copies the fields that have the right type. Returns undefined if one of the `needed` fields is missing or mistyped. */
 export function fieldsOf<Value>(
   record: unknown,
   fields: FieldTypes<Value>,
@@ -60,15 +60,15 @@ export function fieldsOf<Value>(
   return needed.every((name) => name in copy) ? (copy as Value) : undefined;
 }
 
-/** What a scan of JSON finds without building any of its values. */
+/** The structure of a JSON text, found by a scan that builds no values. */
 export interface Outline {
   /** The deepest nesting of arrays and objects. */
   readonly depth: number;
-  /** The place of the wanted field's value in the text. */
+  /** The offsets of the requested field's value in the text. */
   readonly span: { readonly from: number; readonly to: number } | undefined;
   /** The number of arrays, objects and commas. The work of parsing grows with it. */
   readonly parts: number;
-  /** The parts outside the span. */
+  /** Like `parts`, but counted only outside the requested field's value. */
   readonly otherParts: number;
 }
 

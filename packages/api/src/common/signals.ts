@@ -66,7 +66,7 @@ function wasAborted(signal: AbortSignal): boolean {
   return Reflect.get<AbortSignal, 'aborted'>(AbortSignal.prototype, 'aborted', signal);
 }
 
-/** The prototype of punctual signals. Sharing it costs much less than defining two properties on each signal. */
+/** The prototype of the signals that checkOnRead() patches. Sharing it costs much less than defining two properties on each signal. */
 const PUNCTUAL: object = Object.create(AbortSignal.prototype, {
   aborted: {
     configurable: true,

@@ -1,18 +1,18 @@
 /**
- * Puts the caller into the stack of a rejection. Most errors are made in a callback of a socket, a timer or a member's turn, whose stack
- * has no frame of the application.
+ * Adds the caller's frames to the stack trace of a rejection. Most errors are made in a callback of a socket, a timer or a member's main
+ * loop, whose stack has no frame of the application.
  *
  * V8 can name the async functions that await a promise while a handler of that promise runs. The stack is therefore captured only once a
  * call has failed.
  */
 import { STORE_CLOSED, StoreError } from './errors.js';
 
-/** The errors that a caller already has. One error may fail many calls, such as those of a batch. */
+/** The errors already thrown to a caller. One error may fail many calls, such as those of a batch. */
 const handedOut = new WeakSet<StoreError>();
 
 /**
  * Returns the error to throw to the caller, or a copy if another caller has it. Call this after an `await`, or in a promise's handler.
- * `mayBeCallers` says that the caller's own callback may have thrown the error, which must then come back as the same object.
+ * `mayBeFromCallback` says that the caller's own callback may have thrown the error, which must then come back as the same object.
  */
 export function withCaller(error: unknown, mayBeCallers: boolean = false): unknown {
   if (!(error instanceof StoreError) || (mayBeCallers && error === STORE_CLOSED)) return error;

@@ -1,4 +1,4 @@
-/** Recognizes the encoding of a text file that a person has made: UTF-8 or UTF-16, with or without a byte order mark. */
+/** Recognizes the encoding of a user's text file: UTF-8 or UTF-16, with or without a byte order mark. */
 
 export function encodingOf(head: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' {
   const [first, second] = head;
@@ -8,7 +8,7 @@ export function encodingOf(head: Uint8Array): 'utf-8' | 'utf-16le' | 'utf-16be' 
   return 'utf-8';
 }
 
-/** Decodes a file's contents. Invalid bytes become U+FFFD, so that they may stand in a comment. */
+/** Decodes a file's contents. Invalid bytes become U+FFFD, so they do no harm in the file's comments. */
 export function decodeTextFile(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }

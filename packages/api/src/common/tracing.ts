@@ -1,7 +1,7 @@
 /** Publishes calls, lock waits, jobs and scheduled runs on the tracing channels of `node:diagnostics_channel`. docs/guide/tracing.md lists them. */
 import type * as Diagnostics from 'node:diagnostics_channel';
 
-// An import would keep this package out of browsers, which have no such module.
+// Loaded at run time, because a static import would fail in browsers.
 const diagnostics = globalThis.process?.getBuiltinModule?.('node:diagnostics_channel') as
   | typeof Diagnostics
   | undefined;
@@ -13,7 +13,7 @@ export class Tracing<Event extends object> {
     this.#channel = diagnostics?.tracingChannel?.<unknown, Event>(name);
   }
 
-  /** Whether anybody listens. Deno and Bun have this property only on the single channels. */
+  /** Whether the channel has subscribers. Deno and Bun have `hasSubscribers` only on its sub-channels. */
   get isOn(): boolean {
     const channel = this.#channel;
     return (

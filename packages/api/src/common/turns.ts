@@ -1,21 +1,24 @@
 /**
- * Lets the callers of one store take turns on names, such as keys.
+ * In-process locks on names, such as keys, which serialize the conflicting callers of one store.
  *
- * A caller waits in the line of its busiest name only, so 300 customers who pay one shop do not block their own accounts. At the front of
- * that line it claims all its names, and its turn begins when the earlier claims on them have ended.
+ * A caller waits in the queue of its busiest name only, so 300 customers who pay one shop do not block their own accounts. At the front of
+ * that queue it requests the locks of all its names, and runs when their earlier holders have released them.
  *
- * A name has one line for callers with a deadline and one for those without, and their fronts alternate. No overload removes a caller
- * without a deadline, so in one line those callers would shut the others out until long after a rush. A caller without a deadline first
+ * A name has one queue for callers with a deadline and one for those without, and the two alternate. Load shedding never removes a caller
+ * without a deadline, so in one queue those callers would starve the others until long after a burst. A caller without a deadline first
  * lets the earlier ones with a deadline finish, so that it does not halve their rate.
  */
 
-/** The weight of the newest duration in a line's means. The means start at 0, so that one stalled commit does not refuse a whole burst. */
+/** The weight of the newest sample in the moving averages. They start at 0, so that one stalled commit does not shed a whole burst. */
 const WEIGHT = 1 / 8;
-/** The share of its time for which a new caller of an overloaded line may expect to wait. */
+/** An overloaded queue rejects a new caller whose expected wait exceeds this fraction of its timeout. */
 const WAIT_SHARE_MAX = 0.8;
-/** The share of its time that a caller of an overloaded line needs for its turn. A pause of the process then leaves no outcome unknown. */
+/**
+ * The fraction of its timeout that a caller of an overloaded queue must have left to start. The margin keeps a process pause from causing
+ * an unknown outcome.
+ */
 const SPARE_SHARE = 0.05;
-/** The number of callers at the front of a line among which the next one is chosen, and the number of times that one can be overtaken. */
+/** The number of callers at the front of a queue among which the next one is chosen, and the number of times that one can be overtaken. */
 const OVERTAKES_MAX = 8;
 
 function meanWith(meanMs: number, tookMs: number): number {
@@ -23,19 +26,19 @@ function meanWith(meanMs: number, tookMs: number): number {
 }
 
 /**
- * The callers that wait for one name, and the pace of their turns. In an overloaded line that served everybody, each caller would reach
+ * The callers that wait for one lock, with the timings for load shedding. If an overloaded queue served everybody, each caller would reach
  * the front just before its deadline, and none would see the response to its commit.
  */
 export class Line<Caller = unknown> {
-  /** Undefined for the own line of a caller without names. */
+  /** The lock's name. Undefined for the private queue of a caller that locks nothing. */
   readonly name: string | undefined;
   /** The callers in the order of their arrival. */
   readonly callers: Set<Caller> = new Set();
   #turnMs = 0;
-  /** The duration of the longest recent turn. The holders of a semaphore may leave together, and the mean then hides the long gaps. */
+  /** The longest recent hold time. The holders of a semaphore may release together, and the mean then hides the long gaps. */
   #peakTurnMs = 0;
   #commitMs = 0;
-  /** The longest time in milliseconds that has not been enough for a caller. */
+  /** The longest timeout that has expired in this queue, in milliseconds. */
   #missedMs = 0;
 
   constructor(name: string | undefined) {
@@ -55,25 +58,25 @@ export class Line<Caller = unknown> {
     this.#missedMs = Math.max(this.#missedMs, givenMs);
   }
 
-  /** Forgets the misses, because one long turn has caused them, and not the number of callers. */
+  /** Forgets past timeouts, because one slow holder has caused them, and not overload. */
   noteStall(): void {
     this.#missedMs = 0;
   }
 
-  /** Whether a caller with `givenMs` until its deadline should wait at all. */
+  /** Whether a caller with `timeoutMs` until its deadline should wait at all. */
   mayJoin(givenMs: number): boolean {
     return !this.#isOverloadedFor(givenMs) || this.callers.size * this.#turnMs <= WAIT_SHARE_MAX * givenMs;
   }
 
   /**
-   * Returns the time after which a caller that may not join asks a second and last time. The running turn may be the last slow one, so
-   * the delay lets that turn end, and later turns correct the estimate. The minimum makes a caller that retries at once yield.
+   * Returns the delay after which a rejected caller tries to join a second and last time. The current holder may be the last slow one, so
+   * the delay lets it finish, and later holders correct the estimate. The minimum makes a caller that retries at once yield.
    */
   recheckDelayMs(givenMs: number): number {
     return Math.max(1, Math.min(givenMs / 100, 100), Math.min(2 * this.#peakTurnMs, givenMs / 3));
   }
 
-  /** Whether a caller should use its turn, instead of leaving the turn to a caller with more time. */
+  /** Whether a caller that got the lock has enough time left to start. If not, it passes the lock on. */
   mayBegin(givenMs: number, leftMs: number): boolean {
     if (this.callers.size === 1 || !this.#isOverloadedFor(givenMs)) return this.mayCommit(givenMs, leftMs);
     return leftMs > Math.max(SPARE_SHARE * givenMs, 2 * this.#turnMs);
@@ -85,8 +88,8 @@ export class Line<Caller = unknown> {
   }
 
   /**
-   * Estimates count only after a caller with a similar deadline has run out of time. The first turns of a burst are its slowest, so an
-   * earlier estimate would refuse callers that the line can serve.
+   * Estimates count only after a caller with a similar deadline has run out of time. The first holders of a burst are its slowest, so an
+   * earlier estimate would refuse callers that the queue can serve.
    */
   #isOverloadedFor(givenMs: number): boolean {
     return this.#missedMs > WAIT_SHARE_MAX * givenMs;
@@ -95,37 +98,37 @@ export class Line<Caller = unknown> {
 
 export interface Turn {
   readonly begun: Promise<unknown>;
-  /** Ends the turn, or the wait for it. Safe to call twice. */
+  /** Releases the locks, or cancels the wait for them. Safe to call twice. */
   readonly end: () => void;
 }
 
 export interface TurnTaker {
   readonly names: readonly string[];
   readonly claim: () => void;
-  /** The number of later callers that have had their turn first. */
+  /** The number of later callers that got the lock before this one. */
   overtakes: number;
 }
 
 export class TurnOrder {
-  /** The lines that have callers, by name. */
+  /** The non-empty wait queues, by lock name. */
   readonly #withDeadline = new Map<string | undefined, Line<TurnTaker>>();
   readonly #withoutDeadline = new Map<string | undefined, Line<TurnTaker>>();
-  /** For each name, the end of all its present callers with a deadline. */
+  /** For each name, a promise that resolves when all its current callers with a deadline have finished. */
   readonly #ends = new Map<string, Promise<void>>();
-  /** For each claimed name, the end of its last claim. */
+  /** For each locked name, a promise that resolves when its latest requester releases it. */
   readonly #claims = new Map<string, Promise<unknown>>();
 
-  /** Whether a caller has its turn on the name, or is next. */
+  /** Whether a caller holds the name's lock, or is next to get it. */
   isClaimed(name: string): boolean {
     return this.#claims.has(name);
   }
 
-  /** Returns the ends that a caller without a deadline awaits before it chooses its line. */
+  /** Returns promises for the completion of earlier callers with a deadline. A caller without one awaits them before it queues. */
   earlierWithDeadline(names: readonly string[]): readonly Promise<void>[] {
     return names.flatMap((name) => this.#ends.get(name) ?? []);
   }
 
-  /** Returns the line of the busiest name. */
+  /** Returns the wait queue of the busiest name. */
   lineFor(names: readonly string[], givenMs: number): Line<TurnTaker> {
     const loadOf = (name: string): number =>
       (this.#withDeadline.get(name)?.callers.size ?? 0) +
@@ -164,11 +167,11 @@ export class TurnOrder {
     return { begun, end };
   }
 
-  /** Returns the function that the caller calls at its end. */
+  /** Tracks a caller with a deadline. Returns the function to call when that caller has finished. */
   #noteEnd(name: string): () => void {
     let leave!: () => void;
     const own = new Promise<void>((resolve) => (leave = resolve));
-    // The newest caller may be the first to leave, for its signal or its short deadline.
+    // Wait for the earlier callers too: the newest may leave first, by an abort or a short deadline.
     const all: Promise<void> = Promise.all([this.#ends.get(name), own]).then(() => {
       if (this.#ends.get(name) === all) this.#ends.delete(name);
     });
@@ -176,7 +179,7 @@ export class TurnOrder {
     return leave;
   }
 
-  /** Prefers a caller whose other names are free. The line's name would be idle while the first caller waits for a second busy name. */
+  /** Prefers a caller whose other locks are free. Otherwise this queue's lock would be idle while the first caller waits for another. */
   #nextOf(line: Line<TurnTaker>): TurnTaker | undefined {
     const blocked: TurnTaker[] = [];
     for (const caller of line.callers) {
@@ -190,7 +193,7 @@ export class TurnOrder {
     return blocked[0];
   }
 
-  /** A caller claims all its names at once, so no two callers can wait for each other. */
+  /** A caller requests all its locks at once, which rules out deadlocks. */
   #claim(names: readonly string[]): Turn {
     const begun = Promise.all(names.flatMap((name) => this.#claims.get(name) ?? []));
     let end!: () => void;

@@ -5,10 +5,12 @@
  * much further than the monotonic clock. Smaller differences may be drift or clock adjustments.
  */
 const LEAP_MS = 1_000;
-/** The real date. A program's tests may fake another, which is no sleep. */
+/** The real wall clock. An application's tests may fake Date.now(), which must not look like a suspend. */
 const wallMs = Date.now.bind(Date);
 
-/** Milliseconds since the machine started, with its sleeps. NaN in a browser, on Node.js 22.2, or if a sandbox forbids the call. */
+/**
+ * Milliseconds since the machine started, including suspended time. NaN in a browser, on Node.js 22.2, or if a sandbox forbids the call.
+ */
 export function machineUptimeMs(): number {
   try {
     return 1000 * globalThis.process.getBuiltinModule('node:os').uptime();
@@ -18,8 +20,9 @@ export function machineUptimeMs(): number {
 }
 
 /**
- * Returns a function like `clock.nowMs()` that adds each sleep, if `counts` returns true when the machine wakes. A leap of the date counts
- * only as far as `uptimeMs` has leapt too, because a time service moves the date alone. Without an uptime, the whole leap counts.
+ * Returns a function like `clock.nowMs()` that adds suspended time, if `shouldCount` returns true when the machine wakes. A jump of the
+ * wall clock counts only as far as `uptimeMs` has jumped too, because NTP moves the wall clock alone. Without an uptime, the whole jump
+ * counts.
  */
 export function wakeful(
   clock: { nowMs(): number },
@@ -30,7 +33,7 @@ export function wakeful(
   let uptimeOffsetMs = uptimeMs() - clock.nowMs();
   let sleptMs = 0;
   return () => {
-    // The monotonic clock is read on both sides of the date, so that a pause of the process between two readings is no leap.
+    // Read the monotonic clock before and after the wall clock, so that a process pause between two readings does not look like a jump.
     const [beforeMs, dateMs, nowMs] = [clock.nowMs(), wallMs(), clock.nowMs()];
     const leapMs = dateMs - nowMs - offsetMs;
     if (leapMs > LEAP_MS) {

@@ -1,8 +1,8 @@
 /**
  * Looks up host names for sockets, with one pending lookup for each name.
  *
- * Node.js runs only two lookups at a time, and cannot cancel one. While a name server is down, every dial would add a lookup that takes
- * longer than the dial may, and the application's own lookups would wait behind the growing pile.
+ * Node.js runs only two lookups at a time, and cannot cancel one. While a name server is down, every dial would add a lookup that outlasts
+ * the dial's timeout, and the application's own lookups would wait behind the growing backlog.
  */
 import dns, { type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
@@ -23,12 +23,12 @@ export const sharedLookup: LookupFunction = (name, options, callback) => {
 };
 
 /**
- * Returns a lookup that begins with another of the name's addresses for each number of earlier dials. A frozen machine accepts connections,
- * so a socket would never get past it to the other members of the name.
+ * Returns a DNS lookup that rotates the name's addresses by `dials`, the number of earlier connection attempts. A frozen machine still
+ * accepts connections, so a socket would otherwise never try the other addresses.
  */
 export function rotatingLookup(dials: number): LookupFunction {
   const rotated = (found: readonly LookupAddress[]): LookupAddress[] => {
-    // The system's choice between IPv4 and IPv6 stays.
+    // Rotate only within the first address family, to keep the system's preference for IPv4 or IPv6.
     const first = found.filter(({ family }) => family === found[0]?.family);
     return [...new Set([...first.slice(dials % first.length), ...found])];
   };

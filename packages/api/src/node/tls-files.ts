@@ -67,11 +67,14 @@ export function checkPair(cert: TlsFile, key: TlsFile, passphrase?: string): Ret
 }
 
 export function isFitFor(certificate: X509Certificate, purpose: CertificatePurpose): boolean {
-  // Node.js calls the extended key usage `keyUsage`. A certificate without that extension is fit for any purpose.
+  // Node.js calls the extended key usage `keyUsage`. A certificate without that extension is valid for any purpose.
   return (certificate.keyUsage as readonly string[] | undefined)?.includes(PURPOSES[purpose].id) ?? true;
 }
 
-/** Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is fit. */
+/**
+ * Explains why the other side will refuse the certificate in the file `name`. Returns undefined if the certificate is valid for the
+ * purpose.
+ */
 export function unfitness(name: string, certificate: X509Certificate, purpose: CertificatePurpose): string | undefined {
   if (isFitFor(certificate, purpose)) return undefined;
   return `${name} is not for ${purpose === 'serverAuth' ? 'servers' : 'clients'}: its extended key usage lacks ${purpose}`;
@@ -92,15 +95,15 @@ export function anchorOf(authority: X509Certificate): string {
   return `-----BEGIN TRUSTED CERTIFICATE-----\n${lines.join('\n')}\n-----END TRUSTED CERTIFICATE-----\n`;
 }
 
-/** Returns the CAs of a file for the option `ca` of node:tls, each as by anchorOf(). */
+/** Returns a file's CAs as trust anchors (see trustAnchorOf), for the `ca` option of node:tls. */
 export function anchorsIn(file: TlsFile): string {
   const text = file.content.toString('latin1');
-  // A file with OpenSSL's other labels has trust settings of its own.
+  // A file with these PEM labels has trust settings of its own.
   if (/-----BEGIN (?:TRUSTED|X509) CERTIFICATE-----/.test(text)) return text;
   return certificatesIn(file).map(anchorOf).join('');
 }
 
-/** Names the encoding of a file that is not PEM as OpenSSL reads it. `command` is the one of `openssl` that converts the file. */
+/** Returns conversion advice for a file in UTF-16, DER or PKCS #12. `command` is the `openssl` subcommand that converts the file. */
 function otherEncoding(text: string, command: string): string | undefined {
   if (text.includes('-\0-\0-\0')) return 'it is in UTF-16: save the file as UTF-8';
   // DER begins with a SEQUENCE, and the version number is an INTEGER of one byte.

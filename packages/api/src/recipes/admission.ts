@@ -1,6 +1,6 @@
 /**
- * Keeps excess callers out of an overloaded lock's queue. Otherwise every waiter would reach the front as its time ends, and the lock would
- * pass to waiters that are just leaving.
+ * Load shedding for locks: keeps excess callers out of an overloaded wait queue. Otherwise every waiter would reach the front just as it
+ * times out, and the lock would pass to waiters that are leaving.
  */
 import { pause } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
@@ -9,7 +9,7 @@ import { withCaller } from '../common/stacks.js';
 import { Line } from '../common/turns.js';
 import type { BasicStore } from '../store/basic-store.js';
 
-/** The share of a waiter's time above which a hold is a stall. One long holder says nothing about the pace of the next holders. */
+/** A hold time above this fraction of a waiter's timeout is an outlier, which says nothing about the next holders' speed. */
 const TURN_SHARE_MAX = 1 / 4;
 
 interface Waiters {

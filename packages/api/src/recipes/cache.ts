@@ -18,7 +18,10 @@ import { warn } from './retry.js';
 export interface CacheOptions {
   /** Key prefix to cache. The prefix is stripped from the cache's keys. */
   readonly prefix: Bytes;
-  /** Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: 10,000 without a byte. */
+  /**
+   * Timeout in milliseconds for the initial read. `Infinity` waits until the store is reachable. Default: fails after 10,000 ms without
+   * receiving data.
+   */
   readonly deadlineMs?: number;
   /** Stops updating the cache when aborted. */
   readonly signal?: AbortSignal;
@@ -46,7 +49,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
   #keys = 0;
   /** Number of times that all keys were read. */
   #reads = 0;
-  /** True from the start of an outage until the keys are known to be the store's. */
+  /** True from the start of an outage until the cached keys are confirmed to match the store. */
   #isInDoubt = false;
   #problem: unknown;
 
@@ -191,7 +194,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     }
   }
 
-  /** Follows the keys. A permission that is lost after the first read may come back, so the cache waits for it as for an outage's end. */
+  /** Yields the keys' changes. A permission that is lost after the first read may be granted again, so the cache keeps retrying. */
   async *#changes(signal: AbortSignal, onProgress?: OnProgress): AsyncGenerator<FollowedChange, void, undefined> {
     const onDoubt = (isInDoubt: boolean): void => {
       this.#isInDoubt = isInDoubt;
@@ -209,7 +212,7 @@ export class Cache<Value> implements ReadonlyMap<string, Value>, AsyncDisposable
     }
   }
 
-  /** Reports that the values are getting old, because get() cannot. A failure of the first read is reported by open(). */
+  /** Warns that the values are going stale, because get() cannot. A failure of the first read is reported by open(). */
   #warn(what: string, error: unknown): void {
     if (this.#reads === 0 || this.#store.closing.aborted) return;
     warn(`the cache of ${JSON.stringify(textOf(this.#prefix))} keeps its old values, and ${what}`, error);

@@ -6,7 +6,7 @@ import type { BasicStore } from '../store/basic-store.js';
 export interface Deadline {
   /** Stops the timer. Safe to call more than once. */
   readonly clear: () => void;
-  /** Counts the time anew, unless the timer was stopped. */
+  /** Resets the timeout, unless the timer was stopped. */
   readonly restart: () => void;
   /** Whether the deadline aborted the work. */
   readonly isMissed: () => boolean;
@@ -15,8 +15,8 @@ export interface Deadline {
 }
 
 /**
- * Starts a timer that aborts `ends` after `deadlineMs`. The result's clear() method cancels the timer. The `what` argument is the name of
- * the call, for the error message.
+ * Starts a timer that aborts `controller` after `deadlineMs`. The result's clear() method cancels the timer. The `callName` argument is the
+ * name of the call, for the error message.
  */
 export function deadlineOf(store: BasicStore, what: string, ends: Linked, deadlineMs: number = Infinity): Deadline {
   let timeout: StoreError | undefined;

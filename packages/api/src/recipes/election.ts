@@ -18,7 +18,7 @@ import { follow, isSameWrite } from './follow.js';
 import { isRetryable, persist } from './retry.js';
 import { acquire, HOLD, type Hold, type HoldOptions, queueOf } from './wait-queue.js';
 
-/** The hold on the leadership of an election. */
+/** The held leadership of an election. */
 type Turn = Hold;
 
 export interface LeadOptions extends Omit<HoldOptions, 'waitMs'> {

@@ -1,9 +1,9 @@
 /**
  * Yields the current state of a key range, then every change. Recipes that track keys build on this module.
  *
- * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again. After an outage, it
- * compares them unless the cluster still has one of its data directories: a server without a volume starts empty under its old cluster id,
- * and a script may refill it up to the old revision.
+ * The module reads the keys, then watches from the next revision. After a compaction or a restore, it reads the keys again. After an
+ * outage, it compares its copy with the store, unless the cluster still has a known data directory. The reason: a server without a volume
+ * starts empty under its old cluster id, and a script may refill it up to the old revision.
  */
 
 import type { Selecting, SelectionOptions } from '../arguments/selection.js';
@@ -45,7 +45,7 @@ export interface FollowOptions {
   readonly revision?: number;
   /** Whether to yield only the keys, without their values. Default: false. */
   readonly keysOnly?: boolean;
-  /** Called with true when an outage begins, and with false once the yielded state is known to be the store's. */
+  /** Called with true when an outage begins, and with false once the yielded state is confirmed to match the store. */
   readonly onDoubt?: (isInDoubt: boolean) => void;
   /** Called when a part of a full read arrives. */
   readonly onProgress?: OnProgress | undefined;
@@ -119,7 +119,10 @@ function isSame(state: FollowedKeys, read: RangeResult | undefined): boolean {
   );
 }
 
-/** Compares two readings of a key. The revision is not enough, because a store that was restored or refilled uses revisions again. */
+/**
+ * Whether two reads of a key saw the same write. The revision is not enough, because a store that was restored or refilled reuses
+ * revisions.
+ */
 export function isSameWrite(one: KeyValue | undefined, other: KeyValue | undefined): boolean {
   if (one === undefined || other === undefined) return one === other;
   return one.modRevision === other.modRevision && one.value.equals(other.value);

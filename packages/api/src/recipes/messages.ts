@@ -1,7 +1,7 @@
-/** The text with which queues and schedules store an error. */
+/** Formats the error text that queues and schedules store for a failed job or run. */
 
 const ERROR_CHARS_MAX = 500;
-/** Most errors that a text names. Causes can form a circle. */
+/** Maximum number of errors in one text. Causes can form a cycle. */
 const ERRORS_MAX = 8;
 
 /** Returns an error's message, followed by its causes. */

@@ -1,6 +1,6 @@
 /**
- * The value of a place in a lock, a semaphore or a barrier, which shows people who waits for what. No recipe depends on it: etcd's clients
- * and earlier releases leave the value empty, and the value of a candidate in an election is its name.
+ * The value of a key in a lock, a semaphore or a barrier, which shows operators who waits for what. No recipe depends on it: etcd's clients
+ * and earlier releases leave the value empty, and an election candidate's value is its name.
  */
 import { textOf } from '../arguments/values.js';
 import type { BasicStore } from '../store/basic-store.js';
@@ -11,7 +11,7 @@ export interface Participant {
   readonly count?: number | undefined;
   /** Host name and process id. */
   readonly process: string;
-  /** Time at which the process asked for its place, in milliseconds since 1970. */
+  /** Time at which the process joined the wait queue, in milliseconds since 1970. */
   readonly askedAt: number;
 }
 

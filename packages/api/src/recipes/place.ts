@@ -1,8 +1,8 @@
 /**
- * A process's place in a wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The application gets a Hold once the
- * place is a holder.
+ * A process's entry in a lock's wait queue: a key `<name>/<lease ID in hex>` that is attached to that lease. The application gets a Hold
+ * once the entry holds the lock.
  *
- * Most locks are released within milliseconds, and nobody looks at their signal. So the signal and the watch of the key are made on demand.
+ * Most locks are released within milliseconds, and their signal is never read. So the signal and the key's watch are created lazily.
  */
 import { textOf } from '../arguments/values.js';
 import { StoreError } from '../common/errors.js';
@@ -55,7 +55,7 @@ export class WaitQueuePlace {
   #stopGuard: (() => void) | undefined;
   #forget: (() => void) | undefined;
   #released: Promise<void> | undefined;
-  /** Reason for the signal, once the place is released. The lease may then belong to another place. */
+  /** The signal's abort reason, set on release. The pooled lease may then belong to another lock. */
   #endedBy: unknown;
   /** The error that says that somebody else has deleted the key. */
   #deletion: StoreError | undefined;
@@ -69,7 +69,7 @@ export class WaitQueuePlace {
     this.#lease = lease;
   }
 
-  /** The reason why others may hold the lock by now, or undefined. Closing the store is none: the lease lasts for a while. */
+  /** The reason why the lock may be lost, or undefined. Closing the store does not count, because the lease lasts for a while. */
   get loss(): unknown {
     if (this.#deletion !== undefined) return this.#deletion;
     return this.#endedBy === undefined ? reasonOf(this.leaseSignal) : RELEASED;
@@ -80,31 +80,31 @@ export class WaitQueuePlace {
     return this.#deletion;
   }
 
-  /** Aborted when the lease is lost. Unlike `signal`, this signal exists already. */
+  /** Aborted when the lease is lost. Unlike `signal`, this signal costs no allocation. */
   get leaseSignal(): AbortSignal {
     return this.#lease.granted.signal;
   }
 
-  /** Soon begins to watch for the deletion of the key. */
+  /** Starts to watch for the key's deletion after WATCH_DELAY_MS. */
   guard(): void {
-    // A watch that fails leaves the lease and the fence, which protect the lock too.
+    // Ignore a failed watch: the lease and fencing still protect the lock.
     this.#stopGuard ??= this.#store.clock.after(GUARDED_AFTER_MS, () => void this.#watch().catch(() => {}), true);
   }
 
-  /** Makes the store's close() release this place, if the application has not done so by then. */
+  /** Returns the application's handle, and makes the store's close() release the lock if it is still held. */
   keep(): Hold {
     this.#forget = this.#store.hold(this.release);
     return this.hold();
   }
 
-  /** Returns what the application gets. All properties are the object's own and need no `this`, so copies and proxies work. */
+  /** Returns the application's handle to the lock. All properties are the object's own and need no `this`, so copies and proxies work. */
   hold(): Hold {
     const { name, key, revision, release } = this;
     const lease = this.#lease;
     const signalOf = (): AbortSignal => this.signal;
     let shownKey: string | undefined;
     const firstKey = (): string => {
-      // After the release, the real key may belong to the next hold, which a late write of the application must not hit.
+      // After the release, the real key may belong to the next holder, which a late write of the application must not hit.
       if (this.#released !== undefined) return `${key}.released`;
       lease.isKnown = true;
       return key;
@@ -137,7 +137,7 @@ export class WaitQueuePlace {
     const { key, signal } = this;
     for (let seen = this.revision; !signal.aborted; ) {
       if (await deletion(this.#store, key, [key], seen, signal)) break;
-      // The history is compacted, so only a read can tell.
+      // The history is compacted, so only a read shows whether the key still exists.
       const read = await persist(this.#store, signal, () => this.#store.kv.range({ key, signal }));
       if (read?.keyValues[0]?.createRevision !== this.revision) break;
       seen = read.revision;
@@ -164,7 +164,8 @@ export class WaitQueuePlace {
     this.#holding?.end();
     if (lost !== undefined) return;
     try {
-      // The key of a known lease goes with the revocation, so that the next holder finds none of the keys that were attached to the lease.
+      // If the application has seen the lease id, it may have attached other keys. Revoking the lease then deletes them together with the
+      // lock key, so that the next holder finds none of them.
       const { isKnown } = lease;
       const compare = [when.createRevision(this.#keyBytes, '=', this.revision)];
       const success = isKnown ? [] : [{ requestDeleteRange: { key: this.#keyBytes } }];
@@ -172,7 +173,7 @@ export class WaitQueuePlace {
       if (succeeded && !isKnown && LeasePool.of(store).giveBack(lease)) return;
       if (!succeeded && !lease.granted.signal.aborted) this.#deleted();
     } catch {
-      // The deletion may still be on its way, so the key must not be used again.
+      // The deletion may still be in flight, so the key must not be used again.
     }
     await discard(store, lease);
   }

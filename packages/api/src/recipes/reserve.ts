@@ -1,8 +1,8 @@
 /**
- * Writes that a full store still takes. A worker must take a lease and claim a job before it can delete the job, so it could otherwise
- * never work off a backlog that fills the quota.
+ * Writes that may use the space that a full store keeps in reserve. A worker must take a lease and claim a job before it can delete the
+ * job, so it could otherwise never drain a backlog that fills the quota.
  *
- * A write asks for the store's reserve only after it has been refused, because a cluster below version 5 refuses every write that asks.
+ * A write sets `useReserve` only after it has been refused, because a cluster below version 5 rejects that flag.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { StoreError } from '../common/errors.js';
@@ -14,7 +14,7 @@ import { Leases } from '../store/leases.js';
 
 const BACKGROUND: CallOptions = patient({});
 
-/** Sends a transaction, with the reserve if the store is full. */
+/** Commits a transaction. If the store is full, retries with its reserved space. */
 export function commit(
   store: BasicStore,
   compare: readonly Condition[],
@@ -27,7 +27,7 @@ export function commit(
     .catch(again(() => BasicStore.backendOf(store).txn({ compare, success, failure, useReserve: true }, call)));
 }
 
-/** Returns leases whose grants use the reserve if the store is full. */
+/** Returns a lease API whose grants use the store's reserved space if the store is full. */
 export function leasesOf(store: BasicStore): Leases {
   const { leases } = BasicStore.backendOf(store);
   return new Leases({
@@ -40,7 +40,7 @@ export function leasesOf(store: BasicStore): Leases {
   });
 }
 
-/** Returns the handler of a write's error, which makes the write with the reserve if the store is full. */
+/** Returns an error handler that retries a `no-space` failure by calling `withReserve`. */
 function again<Result>(withReserve: () => Promise<Result>): (refusal: unknown) => Promise<Result> {
   return async (refusal) => {
     if (!(refusal instanceof StoreError) || refusal.kind !== 'no-space') throw refusal;

@@ -35,7 +35,7 @@ export function isPassing(error: unknown): boolean {
 
 /**
  * Whether a watch has failed because it cannot continue from its revision: that revision is compacted, or belongs to a cluster that a
- * restore has replaced. Whoever follows keys must then read them again.
+ * restore has replaced. The watcher must then read the keys again.
  */
 export function isGap(error: unknown): boolean {
   if (!(error instanceof StoreError)) return false;

@@ -5,7 +5,7 @@ import { TEXT_CHARS_MAX } from '../common/records.js';
 
 /** Number of years that are searched for a stored pattern's next time. Weekdays and leap years repeat after 28. */
 const YEARS_MAX = 29;
-/** Longest field of years in a stored pattern. Each of its ranges takes a loop over thousands of years. */
+/** Maximum length of a stored pattern's year field. Parsing each of its ranges loops over thousands of years. */
 const YEAR_CHARS_MAX = 40;
 
 /** Parses a cron pattern. Throws if the pattern or time zone is invalid, or if the pattern matches no future time. */
@@ -21,8 +21,8 @@ export function timesOf(pattern: string, timeZone: string): Cron {
 }
 
 /**
- * Returns the first time after each date, for a pattern that anybody may have stored, or why the pattern is not evaluated. The work is a few
- * milliseconds at most. timesOf() may take seconds for a short pattern that never matches.
+ * Returns an untrusted pattern's next time after each date, or the reason why it is not evaluated. Takes a few milliseconds at most,
+ * whereas parseCron() may take seconds for a short pattern that never matches.
  */
 export function storedTimesAfter(
   pattern: string,
@@ -49,7 +49,7 @@ function hasTimeSoon({ options }: Cron, pattern: string, timeZone: string, date:
   const near = new CronPattern(pattern, timeZone);
   let end = Math.max(0, date.getUTCFullYear() - 1);
   for (let left = YEARS_MAX + 1; left > 0 && end < near.year.length; end += 1) if (near.year[end] === 1) left -= 1;
-  // A shorter list would not do, because croner allows every year beyond its end.
+  // Zero the later years instead of truncating the array, because croner allows every year beyond its end.
   near.year.fill(0, end);
   near.starYear = false;
   return new CronDate(date, timeZone).increment(near, options, false) !== null;

@@ -47,7 +47,7 @@ export interface FollowSettings {
 const FOLLOW: Table<FollowSettings> = { ...CALL, onError: checks.callback() };
 const INITIAL: Table<Initial<unknown>> = { initial: (_, value) => copyOf(value) };
 
-/** The result of an update, as it is stored and as it is read. */
+/** An update's new value, encoded (`next`) and as a read would decode it (`written`). */
 interface Changed<Output> {
   readonly next: Bytes;
   readonly written: Output;

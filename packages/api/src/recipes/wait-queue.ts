@@ -1,13 +1,13 @@
 /**
  * The wait queue underlying locks, semaphores and elections.
  *
- * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease (place.ts). The participants with the oldest keys are the
- * holders. If a process dies, its key is deleted when the lease expires. The layout matches etcd's `concurrency` package, so Go programs and
- * `etcdctl lock` share the same queue.
+ * Each participant writes a key `<name>/<lease ID in hex>`, attached to that lease (wait-queue-entry.ts). The participants with the oldest
+ * keys are the holders. If a process dies, its key is deleted when the lease expires. The layout matches etcd's `concurrency` package, so
+ * Go programs and `etcdctl lock` share the same queue.
  *
  * The write that joins the queue also counts the keys ahead, so a free lock needs no other request. A waiter asks its member to report when
- * the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that: there a waiter reads the places just ahead, and
- * reads again when one of them is deleted.
+ * the waiter becomes a holder (watch/wait-queues.ts in @quorate/store). etcd cannot do that: there a waiter reads the entries just ahead,
+ * and reads again when one of them is deleted.
  */
 import { CALL } from '../arguments/call-options.js';
 import type { Table } from '../arguments/checks.js';
@@ -36,8 +36,8 @@ export interface HoldOptions {
   /** Maximum milliseconds to wait for other processes before rejecting with `conflict`. Default: no limit. */
   readonly waitMs?: number;
   /**
-   * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit.
-   * The error is `conflict` if the time ran out while waiting for other processes, or `timeout` if the store did not answer.
+   * Timeout in milliseconds for acquiring the lock, not for holding it. Default: no limit. The error is `conflict` if the time ran out
+   * while waiting for other processes, or `timeout` if the store did not respond.
    */
   readonly deadlineMs?: number;
   /** Ends the wait when aborted. */
@@ -50,11 +50,11 @@ const TTL_MS = 10_000;
 
 /** Maximum time that a cancelled call waits for its key to be removed from the wait queue. */
 const ABANDON_MS = 100;
-/** Milliseconds for which waiters read the queue themselves after a server has not reported for them. The server may be upgraded. */
+/** Milliseconds for which waiters read the queue themselves after a server turned out to lack lock notifications. It may be upgraded. */
 const UNREPORTED_MS = 60_000;
 const UNREPORTED_UNTIL = new WeakMap<BasicStore, number>();
 
-/** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_MS for this to complete. */
+/** Releases a lock that is no longer needed, or leaves the lock's queue of waiters. Waits at most ABANDON_TIMEOUT_MS. */
 export async function abandon(store: BasicStore, hold: Pick<Hold, 'release'>): Promise<void> {
   const done = new AbortController();
   const released = hold.release().finally(() => done.abort(null));
@@ -109,7 +109,7 @@ export function acquire(
         } finally {
           if (!isHeld) await abandon(store, place);
         }
-        // A waiter that has lost its place joins again at the back of the queue.
+        // A waiter that has lost its key joins again at the back of the queue.
         if (!isHeld) continue;
         place.guard();
         return place;
@@ -124,8 +124,8 @@ export function acquire(
 /**
  * Runs `work` until it finishes, the caller aborts, or the time runs out (`waitMs` or `deadlineMs`, less `spentMs`).
  *
- * `work` can call `waits(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict` that
- * includes the description.
+ * `work` can call `onWaiting(description)` to say what it is waiting for. If the time runs out after that call, the error is a `conflict`
+ * that includes the description.
  */
 export async function patiently<Result>(
   store: BasicStore,
@@ -166,7 +166,7 @@ interface Joining {
 
 interface Entered {
   readonly place: WaitQueuePlace;
-  /** Number of older keys that may be places. */
+  /** Number of older keys in the queue's range: an upper bound on the participants ahead. */
   readonly keysAhead: number;
 }
 
@@ -196,7 +196,7 @@ function needsNewLease(error: unknown): boolean {
   return error instanceof StoreError && (error.code === 'lease-not-found' || error.kind === 'lock-lost');
 }
 
-/** Writes the key of a new place. A failure revokes the lease, because the key may have been written or may be written later. */
+/** Writes the key of a new queue entry. A failure revokes the lease, because the key may have been written or may be written later. */
 async function write(
   store: BasicStore,
   { name, value, outlastsOutage }: Joining,
@@ -210,7 +210,7 @@ async function write(
     const success = [{ requestRange: { ...placesOf(name), countOnly: true } }, { requestPut: put }];
     // Closing the store ends a request anyway, so only another signal is worth a listener.
     const call = signal === store.closing ? {} : { signal };
-    // An existing key would keep its create revision, and so pass the places that came after it.
+    // An existing key would keep its create revision, and so overtake the waiters that joined since.
     const request = BasicStore.backendOf(store).txn({ compare: [when.absent(keyBytes)], success }, call);
     const { revision, succeeded, results } = await lease.unlessLost(request);
     if (!succeeded) throw new StoreError('lock-lost', 'rejected', `${key} exists already`);
@@ -237,7 +237,7 @@ interface Waiting {
   readonly waits: (forWhat: string) => void;
 }
 
-/** Waits until the place is among the first `holdersMax` in the queue. Returns false if the place ends or the signal is aborted first. */
+/** Waits until the entry is among the first `holdersMax` in the queue. Returns false if its key is lost or the signal is aborted first. */
 async function becomesHolder(
   store: BasicStore,
   place: WaitQueuePlace,
@@ -252,7 +252,7 @@ async function becomesHolder(
   return (await persist(store, signal, look)) === true;
 }
 
-/** Returns true when the member reports that the place is a holder. After any other outcome, the caller must read the queue. */
+/** Returns true when the member reports that the entry holds the lock. After any other outcome, the caller must read the queue. */
 async function isReportedHolder(
   store: BasicStore,
   place: WaitQueuePlace,
@@ -273,7 +273,7 @@ async function isReportedHolder(
       if (event === undefined) continue;
       const { key, version } = event.keyValue;
       if (event.type !== 'put' || textOf(key) !== place.key) return false;
-      // The real put of the key shows that the server has opened an ordinary watch.
+      // A lock notification has version 0. A real put event means that the server ignored `holdersMax` and opened an ordinary watch.
       if (version !== 0) UNREPORTED_UNTIL.set(store, store.clock.nowMs() + UNREPORTED_MS);
       return version === 0;
     }
@@ -286,7 +286,7 @@ async function isReportedHolder(
   return false;
 }
 
-/** Like becomesHolder(), without the member's help. */
+/** Like waitUntilHolder(), but reads the queue instead of relying on the server's notification. */
 async function readsUntilHolder(
   store: BasicStore,
   place: WaitQueuePlace,
@@ -310,7 +310,7 @@ async function readsUntilHolder(
   return false;
 }
 
-/** Reads the keys of the `count` places just ahead of `place`, or of all if there are fewer. `ahead` is undefined if `place` has ended. */
+/** Reads the keys of up to `count` entries just ahead of `entry`. `ahead` is undefined if the entry's own key is gone. */
 async function readAhead(
   store: BasicStore,
   place: WaitQueuePlace,
@@ -318,7 +318,7 @@ async function readAhead(
   signal: AbortSignal,
 ): Promise<{ readonly ahead: readonly string[] | undefined; readonly revision: number }> {
   const newestFirst = { sortTarget: 'CREATE', sortOrder: 'DESCEND', maxCreateRevision: place.revision } as const;
-  // Other keys may lie between the places, and a longer read then finds the places behind them.
+  // Unrelated keys may use up the limit, so repeat with a larger limit until enough queue entries are found.
   for (let limit = count + 1; ; limit *= 16) {
     // Do not use `keysOnly`: etcd 3.7 would omit the lease IDs from the result.
     const request = { ...placesOf(place.name), ...newestFirst, limit };

@@ -97,15 +97,15 @@ export interface WatchSettings {
   readonly previous: boolean;
   readonly noPut: boolean;
   readonly noDelete: boolean;
-  /** Makes the watch wait for its turn in a lock's queue, as `holders_max` of WatchCreateRequest describes. Only recipes set it. */
+  /** Makes the watch report when a waiter gets the lock, as `holders_max` of WatchCreateRequest describes. Only recipes set it. */
   readonly holdersMax?: number;
   /** Lets the backend leave out the values. Only recipes set it. */
   readonly keysOnly?: boolean;
   /** Lets the backend end the watch as compacted, instead of copying a batch with more events. @internal */
   readonly eventsMax?: number;
   /**
-   * Called with true when the watch has lost its store, which may come back with other data at the same revisions. Called with false, before
-   * the next batch, if the cluster still has one of its data directories. @internal
+   * Called with true when the watch has lost its connection to the store, which may come back with other data at the same revisions. Called
+   * with false, before the next batch, if the cluster still has one of its data directories. @internal
    */
   readonly onDoubt?: ((isInDoubt: boolean) => void) | undefined;
   /** Aborted whenever the watch ends. */
@@ -215,7 +215,7 @@ export interface Backend extends FastPaths {
   dateOf?(revision: number, call: CallOptions): Promise<number | undefined>;
   /**
    * Returns a value that changes whenever a read is served by another member, or by a restarted one. Without it, every read of a scan or a
-   * transaction asks for a quorum.
+   * transaction is linearizable.
    * @internal
    */
   readSource?(): unknown;

@@ -61,12 +61,12 @@ export class BasicStore {
     });
   }
 
-  /** Gives recipes the store's guarded writes, which are no part of a store's own interface. @internal */
+  /** Gives recipes the store's internal sender of writes with `fence` and `once`. @internal */
   static writesOf(store: BasicStore): Writes {
     return store.#writes;
   }
 
-  /** Gives recipes the requests that a store's own interface lacks. @internal */
+  /** Gives recipes the backend, for requests that the public API lacks. @internal */
   static backendOf(store: BasicStore): Backend {
     return store.#backend;
   }

@@ -1,7 +1,8 @@
 /**
- * Finds out whether a request comes from inside a transaction's function. A browser has no AsyncLocalStorage, and never finds out.
+ * Detects whether a request comes from inside a transaction's function. Browsers lack AsyncLocalStorage, so nothing is detected there.
  *
- * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only while a function is watched.
+ * Before Node.js 24, an enabled AsyncLocalStorage slows every promise of the process. It is therefore enabled only while such a function
+ * runs.
  */
 import type * as AsyncHooks from 'node:async_hooks';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
@@ -31,14 +32,14 @@ export function watchWith(Storage: typeof AsyncHooks.AsyncLocalStorage | undefin
 
 watchWith(globalThis.process?.getBuiltinModule?.('node:async_hooks')?.AsyncLocalStorage);
 
-/** Returns the innermost function that still runs. Skipping the others keeps a loop of transactions from building a chain. */
+/** Returns the scope of the innermost running transaction. Skipping finished scopes keeps a loop of transactions from building a chain. */
 function currentScope(): Scope | undefined {
   let scope = openScopes === 0 ? undefined : scopes?.getStore();
   while (scope !== undefined && scope.observer === undefined) scope = scope.outer;
   return scope;
 }
 
-/** Runs `work`, and shows the observer each request that `work` makes to this store before it settles. */
+/** Runs `work`, and reports to the observer each request that `work` makes to this store before it settles. */
 export async function watched<Result>(
   { closed }: Backend,
   observer: Observer,
@@ -57,17 +58,17 @@ export async function watched<Result>(
   }
 }
 
-/** Runs requests that are right inside a function, such as the reads of `tx` itself. */
+/** Hides legitimate requests from the observers, such as the reads of `tx` itself. */
 export function unwatched<Result>(work: () => Result): Result {
   return scopes !== undefined && isWatched() ? scopes.run(undefined, work) : work();
 }
 
-/** Whether the caller is inside a watched function of any store. */
+/** Whether the caller is inside a transaction's function, of any store. */
 export function isWatched(): boolean {
   return currentScope() !== undefined;
 }
 
-/** Returns the observers of this store's functions that the caller is inside. */
+/** Returns the observers of this store's transactions that enclose the caller. */
 export function observersOf({ closed }: Backend): readonly Observer[] {
   const observers: Observer[] = [];
   for (let scope = currentScope(); scope !== undefined; scope = scope.outer)
@@ -75,7 +76,7 @@ export function observersOf({ closed }: Backend): readonly Observer[] {
   return observers;
 }
 
-/** Sends a request, and shows the request and its result to the observers. */
+/** Sends a request, and reports the request and its result to the observers. */
 export async function observed<Result extends AnyResult>(
   backend: Backend,
   request: MessageInit<TxnRequest>,

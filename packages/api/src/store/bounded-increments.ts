@@ -13,8 +13,8 @@ export interface Range {
 }
 
 /**
- * Returns the values that an increment may store. A bound holds only against a move towards it, so that a program can refill a stock that
- * is below its `min`.
+ * Returns the values that an increment may store. A bound applies only to a change towards it, so that a program can refill a stock that is
+ * below its `min`.
  */
 export function rangeFor(by: number, { min, max }: Range): Range {
   if (min !== undefined && max !== undefined && min > max)
@@ -73,7 +73,7 @@ export function isOutOfBounds(error: unknown): error is StoreError {
   return error instanceof StoreError && error.code === 'out-of-bounds' && error.outcome !== 'unknown';
 }
 
-/** Gives the refusal of a bounded increment its key, and returns the error. */
+/** Adds the key to an `out-of-bounds` error, and returns the error. */
 export function withBoundedKey(error: unknown, request: MessageInit<TxnRequest>): unknown {
   if (!isOutOfBounds(error)) return error;
   const put = boundedIn(request)[positionIn(error.message) ?? -1]?.requestPut;

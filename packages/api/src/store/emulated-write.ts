@@ -49,14 +49,14 @@ function computed(put: Put, present: KeyValue | undefined): Uint8Array | undefin
   return value;
 }
 
-/** Whether the value that an increment would store passes one of its bounds. */
+/** Whether the value that an increment would store exceeds one of its bounds. */
 function passesBound(put: Put, value: Uint8Array | undefined): boolean {
   if (put.change !== 'BOUNDED_INCREMENT' || value === undefined) return false;
   const bounds = boundsIn(put);
   return bounds === undefined || !isWithin(bounds, value);
 }
 
-/** Returns the transaction with the same conditions, and with each other operation than a nested transaction replaced. */
+/** Returns a copy of the transaction with `replace` applied to each operation, recursing into nested transactions. */
 function replaced(
   { compare, success = [], failure = [] }: MessageInit<TxnRequest>,
   replace: (operation: Operation) => Operation,
@@ -101,7 +101,7 @@ export class EmulatedWrite {
   readonly #note: Note | undefined;
   readonly #extended: readonly Operation[];
   readonly #keys: readonly Uint8Array[];
-  /** The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so end in one revision. */
+  /** The lease granted for each TTL, while no key has it. Keys with the same TTL share it, and so expire in one revision. */
   readonly #unused = new Map<number, bigint>();
 
   constructor(backend: Backend, leases: Leases, { request, extended, note, left }: ExtendedWrite) {
@@ -114,7 +114,7 @@ export class EmulatedWrite {
     this.#keys = this.#extended.map(({ requestPut }) => requestPut?.key ?? new Uint8Array(0));
   }
 
-  /** Callers do not take turns (contention.ts): against a stream of other writes, a process would commit less with one attempt at a time. */
+  /** Retries without the local locks of contention.ts: against a stream of other writes, one attempt at a time would commit less. */
   async run(): Promise<TxnResult> {
     try {
       for (let attempts = 1; ; attempts += 1) {
@@ -144,7 +144,7 @@ export class EmulatedWrite {
     const plain = this.#copies(values);
     for (const one of this.#extended) {
       const put = one.requestPut ?? {};
-      // The branch of such an increment did not run at the read, but a condition may change before the commit.
+      // The branch of an out-of-bounds increment did not run at the read, but a condition may change before the commit.
       plain.set(one, passing.has(one) ? trap(put.key) : await this.#plain(put, present.get(one), values.get(one)));
     }
     const compare = this.#extended.map((one, at) =>
@@ -178,7 +178,7 @@ export class EmulatedWrite {
     const success: Operation[] = this.#keys.map((key) => ({ requestRange: { key } }));
     if (boundedIn(this.#request).length > 0) {
       const harmless = { requestRange: { key: this.#keys[0], countOnly: true } };
-      // The caller's own read of a future revision fails here, and is so never taken for a trap().
+      // The caller's own read of a future revision fails here, and so is never mistaken for a failingOperation().
       success.push({ requestTxn: replaced(this.#request, (one) => (one.requestRange?.revision ? one : harmless)) });
     }
     const { results } = await this.#backend.txn({ success }, this.#left());
@@ -188,7 +188,7 @@ export class EmulatedWrite {
     return { present: new Map(this.#extended.map((one, at) => [one, found[at]])), reached };
   }
 
-  /** An increment, append or merge of an existing key keeps the key's lease. */
+  /** Converts an extended put to a standard one. An increment, append or merge of an existing key keeps the key's lease. */
   async #plain(put: Put, present: KeyValue | undefined, value: Uint8Array | undefined): Promise<Operation> {
     const { key, prevKv, ttlMs = 0 } = put;
     if (value !== undefined && present !== undefined) return { requestPut: { key, prevKv, value, ignoreLease: true } };
@@ -197,7 +197,7 @@ export class EmulatedWrite {
     return { requestPut: { key, prevKv, value: value ?? put.value, lease: this.#unused.get(ttlMs) } };
   }
 
-  /** Returns the puts of the note, each with the computed value at its end. */
+  /** Returns replacements for the puts in `note.in`, each with the computed value appended. */
   #copies(values: ReadonlyMap<Operation, Uint8Array | undefined>): Map<Operation, Operation> {
     const copies = new Map<Operation, Operation>();
     const noted = this.#note && values.get(this.#note.of);

@@ -5,7 +5,7 @@ import { refusalIn } from '../common/errors.js';
 /** Milliseconds after which an extension that the server has rejected is tried again. The server may have been upgraded by then. */
 const ASK_AGAIN_MS = 60_000;
 
-/** Returns whether the server lacks an extension that the request uses. A put is built so that etcd refuses it for its lease. */
+/** Returns whether the server lacks an extension that the request uses. etcd rejects an extended put with `LeaseProvided`. */
 export function lacksExtension(error: unknown): boolean {
   const refusal = refusalIn(error);
   return refusal === 'NeedsUpgrade' || refusal === 'LeaseProvided' || refusal === 'UnknownField';
@@ -26,8 +26,8 @@ export class Extension {
       return await send();
     } catch (error) {
       if (!lacksExtension(error)) throw error;
-      // A refusal that an upgrade ends is not remembered, so that all clients change at the same moment. A client that still used a window
-      // in place of a token bucket would double the limit.
+      // Do not cache `NeedsUpgrade`, so that all clients switch at the moment of the upgrade. A client that still used a window in place of
+      // a token bucket would double the limit.
       if (refusalIn(error) !== 'NeedsUpgrade') this.#askAgainMs = this.#clock.nowMs() + ASK_AGAIN_MS;
       return undefined;
     }

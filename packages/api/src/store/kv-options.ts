@@ -45,7 +45,7 @@ export interface RangeOptions extends GetOptions, SelectionOptions {
   readonly descending?: boolean;
   /** The last key of the previous page. The read continues after it, in its direction. Default: the first page. */
   readonly after?: Bytes | undefined;
-  /** Another order than that of the keys. The store then visits the whole range, whatever the limit. */
+  /** A sort order other than by key. The store then visits the whole range, whatever the limit. */
   readonly sort?: Sort;
 }
 

@@ -124,7 +124,7 @@ export class Kv {
       const direct = isPlain(taken) ? this.#backend.put?.(key, value, taken) : undefined;
       if (direct !== undefined) return await direct;
     } catch (error) {
-      // etcd may have taken Quorate's place at the client's endpoints.
+      // Fall back to a transaction if the extension is missing: etcd may have replaced Quorate at the client's endpoints.
       if (!lacksExtension(error)) throw withCaller(error);
     }
     try {

@@ -1,16 +1,16 @@
 /**
- * Decides whether a client's write goes to the leader or to its home, which is the member that serves its reads and watches
+ * Decides whether a client's write goes to the leader or to its preferred endpoint, the member that serves its reads and watches
  * (docs/internals/decisions/0044-fewest-round-trips.md). This file has no sockets, so that the simulator can run it.
  */
 import { backoffMs } from '../common/backoff.js';
 import type { Clock } from '../common/clock.js';
 
-/** Milliseconds between two searches for the leader of one term. The time doubles. */
+/** Initial backoff in milliseconds between searches for the leader within one term. It doubles each time. */
 const SEARCH_MS = 1_000;
 const SEARCH_MS_MAX = 60_000;
-/** Milliseconds for which all writes follow one that needs the home, because each change of the link holds writes back. */
+/** Milliseconds for which all writes use the preferred endpoint after one had to, because each switch of connection delays writes. */
 const HOME_MS = 1_000;
-/** Milliseconds without a response from the leader after which the home is asked whether that member still leads. */
+/** Milliseconds without a response from the leader after which the preferred endpoint is asked whether that member still leads. */
 const STALL_MS = 100;
 
 export interface FoundLeader<Link> {
@@ -18,13 +18,13 @@ export interface FoundLeader<Link> {
   readonly term: number;
 }
 
-/** No promise of the owner rejects. */
+/** The client's side of the route. None of these promises rejects. */
 export interface RouteOwner<Link> {
   readonly clock: Pick<Clock, 'nowMs' | 'after'>;
   readonly home: Link;
-  /** Resolves with the leader that the home names, which may be the home itself, or with undefined if writes should not go there. */
+  /** Asks the preferred endpoint for the leader, which may be that endpoint. Resolves with undefined if writes should not go there. */
   find(): Promise<FoundLeader<Link> | undefined>;
-  /** Resolves with false if the home is gone, or says that this link's member is not its leader. */
+  /** Resolves with false if the preferred endpoint is unreachable, or reports that this link's member is not the leader. */
   leads(link: Link): Promise<boolean>;
   /** Closes a link once its writes have ended. */
   retire(link: Link): void;
@@ -40,7 +40,7 @@ export class LeaderRoute<Link> {
   #leader: Link | undefined;
   /** The highest term in any response. */
   #term = 0;
-  /** The link of all writes in flight. */
+  /** The connection that all writes in flight use. */
   #used: Link;
   #inFlight = 0;
   #endedCount = 0;
@@ -66,12 +66,12 @@ export class LeaderRoute<Link> {
     if (this.#leader === undefined && !needsHome) this.#search();
   }
 
-  /** Sends all writes to the home for a while. */
+  /** Sends all writes to the preferred endpoint for PIN_MS. */
   stayHome(): void {
     this.#homeUntilMs = this.#owner.clock.nowMs() + HOME_MS;
   }
 
-  /** Notes the term of a response. A deposed leader forwards writes like any follower, so nothing else shows the detour. */
+  /** Forgets the leader when a response has a newer term. A deposed leader forwards writes, so nothing else reveals the extra hop. */
   seeTerm(term: number): void {
     if (term <= this.#term) return;
     this.#term = term;
@@ -80,14 +80,14 @@ export class LeaderRoute<Link> {
     this.drop(this.#leader);
   }
 
-  /** Sends later writes to the home, if they would take this link. */
+  /** Stops using this link as the leader's. Later writes go to the preferred endpoint. */
   drop(link: Link | undefined): void {
     if (link === undefined || link !== this.#leader) return;
     this.#leader = undefined;
     if (link !== this.#owner.home) this.#owner.retire(link);
   }
 
-  /** Ends the route, because the client has left its home. */
+  /** Ends the route, because the client has changed its preferred endpoint. */
   close(): void {
     this.#isClosed = true;
     this.drop(this.#leader);
@@ -133,7 +133,7 @@ export class LeaderRoute<Link> {
     });
   }
 
-  /** A leader that is cut off from its peers still answers pings, and keeps its writes until they time out. The home knows better. */
+  /** If writes stall, asks the preferred endpoint who leads. A partitioned leader still responds to pings, while its writes time out. */
   #guard(): void {
     if (this.#isGuarding || this.#inFlight === 0 || this.#used === this.#owner.home) return;
     const [owner, link, endedCount] = [this.#owner, this.#used, this.#endedCount];

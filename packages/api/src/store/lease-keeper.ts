@@ -1,5 +1,5 @@
 /**
- * Keeps this process's leases alive by renewing each after a third of its TTL. Every backend has this keeper above its lease calls.
+ * Keeps this process's leases alive by renewing each after a third of its TTL. Every backend wraps its lease requests in this class.
  *
  * Each lease has an abort signal that fires before the store can expire the lease. The signal's deadline is just under one TTL, counted
  * from when the last successful grant or renewal request was sent. A timer alone would fire late after a process pause, so reading
@@ -20,7 +20,7 @@ const REPEATS_PER_TTL = 20;
  * leader.
  */
 const COUNTED = 0.99;
-/** Milliseconds between two checks for leases that have expired in a sleep of the machine. */
+/** Milliseconds between two checks for leases that have expired while the machine was suspended. */
 const SLEEP_CHECK_MS = 1_000;
 
 /** The reasons for which a lease is lost, with their messages. */
@@ -33,15 +33,15 @@ type Loss = keyof typeof LOSSES;
 
 type Granted = Pick<GrantedLease, 'id' | 'ttlSeconds'>;
 
-/** A store's requests about leases. */
+/** The lease requests that a backend provides. */
 export interface LeaseCalls extends Omit<LeaseBackend, 'grant'> {
   /** Grants a lease. May call `onSend` before each attempt, so that the time spent connecting does not count against the lease. */
   grant(ttlSeconds: number, id: bigint, call: GrantCall, onSend: () => void): Promise<Granted>;
-  /** Renews a lease in the background, and may give up after `patienceMs`. Default: keepAliveOnce(). */
+  /** Renews a lease in the background, and may give up after `timeoutMs`. Default: keepAliveOnce(). */
   renew?(id: bigint, patienceMs: number): Promise<number>;
   /** Called when no lease is left to renew. */
   idle?(): void;
-  /** Whether the store may have gone on while this machine slept. Default: the clock never sleeps. @internal */
+  /** Whether the store may keep running while this machine is suspended. Default: suspends are ignored. @internal */
   readonly isElsewhere?: (() => boolean) | undefined;
   /** Makes the abort reason of a lost lease. Default: a StoreError `lock-lost`. */
   lossOf?(loss: Loss, options: ErrorOptions): StoreError;
@@ -185,7 +185,7 @@ export class LeaseKeeper implements LeaseBackend {
     let dueMs: number;
     try {
       const seconds = await (this.#calls.renew?.(lease.id, intervalMs) ?? this.#calls.keepAliveOnce(lease.id, {}));
-      // A revocation that overtook this renewal is no loss.
+      // If this process revoked the lease during the renewal, do not report the lease as lost.
       if (seconds > 0 || this.#renewed.has(lease)) this.#answered(lease, askedMs, seconds);
       lease.askedMs = askedMs;
       dueMs = dueMsOf(lease);
@@ -197,7 +197,7 @@ export class LeaseKeeper implements LeaseBackend {
     if (this.#renewed.has(lease)) this.#renewAt(lease, dueMs);
   }
 
-  /** Takes note of the seconds that the lease had left at some time after `askedMs`. */
+  /** Updates the lease's expiry from the remaining `seconds` in the response to a request sent at `requestedMs`. */
   #answered(lease: Kept, askedMs: number, seconds: number): void {
     lease.problem = undefined;
     if (seconds <= 0) this.#lose(lease, 'missing');
@@ -217,7 +217,7 @@ export class LeaseKeeper implements LeaseBackend {
     lease.stopEndTimer = this.#clock.after(Math.max(0, lease.endsMs - this.#clock.nowMs()), check, true);
   }
 
-  /** Timers stand still while Linux sleeps, so a lease's own timers may fire long after the machine wakes. */
+  /** Polls for expired leases. Timers stop while Linux is suspended, so a lease's own timers may fire long after the machine wakes. */
   #watchSleep(): void {
     if (this.#calls.isElsewhere === undefined || this.#kept.size === 0) return;
     const check = (): void => {

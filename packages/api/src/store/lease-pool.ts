@@ -1,11 +1,11 @@
 /**
  * Lends leases to locks, and takes them back for the next lock. A free lock then needs no grant, only a put and a delete.
  *
- * A lease comes back only if it has no key, if every write with that lease was answered, and if the application does not know the lease.
- * Any other lease is revoked, so that a delayed write cannot land in a later hold.
+ * A lease comes back only if it has no key, if every write with that lease got a response, and if the application does not know the lease.
+ * Any other lease is revoked, so that a delayed write cannot affect a later lock.
  *
- * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would be due, so a hold
- * always survives a pause of two thirds of its TTL.
+ * An idle lease is not renewed and does not keep the process alive. It is lent again only until its next renewal would be due, so a held
+ * lock always survives a pause of two thirds of its TTL.
  */
 import type { CallOptions } from '../arguments/call-options.js';
 import { systemClock } from '../common/clock.js';
@@ -13,7 +13,7 @@ import { StoreError } from '../common/errors.js';
 import type { Backend, GrantedLease } from './backend.js';
 import { BasicStore } from './basic-store.js';
 
-/** Milliseconds between two sweeps. A sweep revokes the leases that have been idle since the sweep before. */
+/** Milliseconds between cleanups. A cleanup revokes the leases that have been idle since the previous one. */
 const SWEEP_MS = 3_000;
 /** Longest time that close() waits for the revocation of idle leases, in milliseconds. They expire anyway. */
 const CLOSING_MS = 250;
@@ -24,7 +24,7 @@ export class PooledLease {
   readonly askedSeconds: number;
   /** The lease's ID in hexadecimal digits. */
   readonly digits: string;
-  /** Whether a sweep has found the lease idle since it was last lent. */
+  /** Whether a cleanup has found the lease idle since it was last lent. */
   isSwept = false;
   /** Whether the application has read a key that names this lease. It may attach keys to the lease, or write that key at any time. */
   isKnown = false;

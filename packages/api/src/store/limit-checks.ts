@@ -1,4 +1,4 @@
-/** Sends the checks of one kind of rate limit that the store decides (recipes/rate-limit). */
+/** Sends the checks of a server-side rate limit, either a sliding window or a token bucket (recipes/rate-limit). */
 import { numberIn } from '@quorate/proto/updates';
 import type { CallOptions } from '../arguments/call-options.js';
 import { ownBytes } from '../arguments/checks.js';
@@ -19,7 +19,7 @@ type Change = 'TAKE_SLOT' | 'TAKE_TOKEN';
 /** The calls that are still allowed, or the negated milliseconds to wait. Undefined if the store lacks this kind of check. */
 type Answer = number | undefined;
 
-/** Most checks in one transaction. With larger ones, the client and the member would mostly wait for each other. */
+/** Maximum number of checks in one transaction. With larger batches, the client and the member would mostly wait for each other. */
 export const GATHERED_MAX = 32;
 
 export class LimitChecks {

@@ -1,14 +1,14 @@
 /**
  * Markers: the keys that record that a write with a `once` id was applied. A write has the same marker under two names.
  *
- *     quorate/once/RANGES#ID     the own marker. Quorate lets every user use it who has the same permission on all RANGES.
+ *     quorate/once/RANGES#ID     the scoped marker, open to every user who has the same permission on all RANGES.
  *     quorate/once/ID/DIGEST     the shared marker, which needs a permission on `quorate/once/`.
  *
  * RANGES lists the keys that the write changes, as `KEY` or `FROM|TO`, with commas between them. A `%` and two hexadecimal digits replace
  * each separator inside a key or the id.
  *
  * Release 0.3.0 knows only the shared marker. A caller who may use that marker reads and writes both, so that a write is also applied once
- * if one attempt comes from a process of that release. If the caller may not use the own marker, or if the request has no room for two
+ * if one attempt comes from a process of that release. If the caller may not use the scoped marker, or if the request is too large with two
  * markers, the write has the shared marker alone. It is then the request that release 0.3.0 sends, and fits wherever that one did.
  */
 import { type Span, spanOf } from '../arguments/key-order.js';
@@ -23,14 +23,16 @@ type Changed = readonly Uint8Array[];
 
 const standIns = new WeakMap<Operation, Changed>();
 
-/** Makes `key` stand for an operation's keys in the name of a marker. A repeated write would not find a marker with random keys in its name. */
+/** Uses `key` instead of the operation's keys in the name of its `once` marker. A retry would not find a marker named after random keys. */
 export function markedAs(key: string, operation: Operation): Operation {
   standIns.set(operation, [octets(key)]);
   return operation;
 }
 
 export class Markers {
-  /** False once the store has denied a request for its shared marker alone. Every further denial would add a line to the audit log. */
+  /**
+   * False once the store has denied a request only because of the shared marker. Every further denial would add a line to the audit log.
+   */
   #mayShare = true;
 
   /** Calls `request` with the markers of a write, and again with a single marker if the store refuses them. */
@@ -40,7 +42,7 @@ export class Markers {
     request: (markers: readonly Uint8Array[]) => Promise<Result>,
   ): Promise<Result> {
     const changed = changedBy(operations, standIns);
-    // A transaction that changes no key has no own marker, and repeating it does no harm.
+    // A transaction that changes no key has no scoped marker, and repeating it does no harm.
     const own = changed.length === 0 ? [] : [ownMarkerOf(once, changed)];
     const shared = [octets(`${PREFIX}${once}/${digestOf(changed.flat())}`)];
     const first = this.#mayShare ? [...own, ...shared] : own;
@@ -95,7 +97,7 @@ function digestOf(keys: readonly Uint8Array[]): string {
   return [one, other].map((hash) => (hash >>> 0).toString(16).padStart(8, '0')).join('');
 }
 
-/** Like changedBy(), for comparing keys. */
+/** Like changedBy(), but returns spans, which can be compared with keys. */
 export function spansChangedBy(operations: readonly Operation[]): readonly Span[] {
   return changedBy(operations).map(([key, rangeEnd]) => spanOf({ key, rangeEnd }));
 }

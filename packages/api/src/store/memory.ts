@@ -3,7 +3,7 @@ import { type Bounds, bounded } from '../common/bounds.js';
 import type { Clock } from '../common/clock.js';
 import { StoreError } from '../common/errors.js';
 
-/** A time that ends by either clock: the monotonic one stands still while the machine sleeps, and the date can be set back. */
+/** A period that expires by either clock: the monotonic clock stops while the machine is suspended, and the wall clock can be set back. */
 export class Period {
   readonly #clock: Clock;
   readonly #endsMs: number;
@@ -22,7 +22,7 @@ export class Period {
 
 interface Shared {
   readonly lease: Promise<bigint>;
-  /** The time in which keys are attached to the lease. */
+  /** The period during which new keys may be attached to the lease. */
   readonly period: Period;
 }
 
@@ -32,7 +32,9 @@ export class Memory {
   readonly #leastMs: number;
   #shared: Shared | undefined;
 
-  /** `leastMs` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long. */
+  /**
+   * `lifetimeMsMin` is the minimum lifetime, in milliseconds, of a key attached to one of the shared leases. The maximum is twice as long.
+   */
   constructor(grant: (ttlMs: number) => Promise<bigint>, clock: Clock, leastMs: number) {
     this.#grant = grant;
     this.#clock = clock;
@@ -40,8 +42,8 @@ export class Memory {
   }
 
   /**
-   * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The `left` callback returns
-   * the caller's remaining timeout and abort signal.
+   * Calls `write` with the current shared lease. If that lease no longer exists, retries once with a new lease. The `remaining` callback
+   * returns the caller's remaining timeout and abort signal.
    */
   async use<Result>(left: () => Bounds, write: (lease: bigint) => Promise<Result>): Promise<Result> {
     const shared = this.#present();

@@ -1,37 +1,40 @@
 /**
- * The caller's side of client sessions: numbers writes, and decides whether a failed one is sent again
+ * The caller's side of client sessions: gives each write a request id for deduplication, and decides whether a failed write is sent again
  * (docs/internals/decisions/0041-client-sessions.md). The client, an embedded member and the simulator all run this code, so it has no
  * sockets and no timers.
  */
 import { NONCE_BOUND, type Ticket } from '@quorate/proto/tickets';
 import type { Clock } from '../common/clock.js';
 
-/** Milliseconds of silence after which a new session begins. The store waits twice as long, and a refusal would cost a round trip. */
+/**
+ * Idle milliseconds after which a new session begins. The store expires a session after twice as long, and using an expired one would cost
+ * a round trip.
+ */
 const IDLE_MS_MAX = 300_000;
-/** Milliseconds until a server that has refused a ticket is asked again. The time doubles with each refusal. */
+/** Milliseconds until request ids are tried again at a server that does not support them. The time doubles with each refusal. */
 const PROBE_MS = 100;
 const PROBE_MS_MAX = 60_000;
-/** A store that refuses more new sessions than this is short of room for them, and the write goes without a ticket. */
+/** Maximum new sessions for one write. A store that refuses more is out of session capacity, so the write goes without a request id. */
 const RENEWALS_MAX = 2;
 
-/** A setback is the failure of one attempt, as far as it bears on the next. */
+/** The failure of one attempt, classified for the retry decision. */
 export type Setback =
-  /** The attempt may have been applied, or may yet be. `isPassing` says that another could get a response. */
+  /** The attempt may have been applied, or may yet be. `isTransient` says that a retry could get a response. */
   | { readonly kind: 'unknown'; readonly isPassing: boolean }
   /** The attempt was not applied, which says nothing about earlier ones. */
   | { readonly kind: 'refused'; readonly isPassing: boolean }
-  /** The store has recorded this error under the write's number. */
+  /** The store has recorded this error under the write's request id. */
   | { readonly kind: 'final' }
-  /** The server takes no tickets. */
+  /** The server does not support request ids. */
   | { readonly kind: 'unsupported' }
   /** The store does not know the session. It accepts a new one that starts at `openingMs`. */
   | { readonly kind: 'session-lost'; readonly openingMs: number };
 
 /**
- * A verdict says what follows a setback:
+ * The action after a failed attempt:
  * - `resend`: the next attempt may go at once to the same member.
  * - `retry`: the next attempt needs a pause, or another member.
- * - `fail`: the attempt's own error is the write's.
+ * - `fail`: the write fails with this attempt's error.
  * - `unknown`: the write fails with an unknown outcome, whatever that error says.
  */
 export type RetryVerdict = 'resend' | 'retry' | 'fail' | 'unknown';
@@ -41,7 +44,7 @@ class Session {
   readonly sinceMs: number;
   lowest = 0;
   #next = 0;
-  /** The numbers above `lowest` that are no longer awaited. Most writes end in order, and never enter this set. */
+  /** The finished sequence numbers above `lowestPending`. Most writes finish in order, and never enter this set. */
   readonly #released = new Set<number>();
 
   constructor(id: number, sinceMs: number) {
@@ -66,18 +69,18 @@ function randomId(): number {
   return (high >>> 12) * 2 ** 32 + low;
 }
 
-/** The sessions of one client. */
+/** Manages one client's sessions, and issues the request ids of its writes. */
 export class Numbering {
   readonly #clock: Pick<Clock, 'nowMs' | 'dateMs'>;
   readonly #newId: () => number;
   #session: Session | undefined;
   #usedMs = 0;
-  /** The cluster's date less this machine's, if a refusal has shown it. */
+  /** The cluster's wall-clock time minus this machine's, as learned from a `session-lost` error. */
   #offsetMs = 0;
-  /** Zero unless the last ticket was refused as unsupported. Until `#probeDueMs`, writes then go without one. */
+  /** Current backoff, or 0 unless the last request id was refused as unsupported. Until `#probeDueMs`, writes then go without one. */
   #probeMs = 0;
   #probeDueMs = Number.NEGATIVE_INFINITY;
-  /** Whether the cluster is known to take tickets. */
+  /** Whether the cluster is known to support request ids. */
   isSupported = false;
 
   constructor(clock: Pick<Clock, 'nowMs' | 'dateMs'>, newId: () => number = randomId) {
@@ -88,7 +91,7 @@ export class Numbering {
   /** Begins a write. The caller must call its end(). */
   begin(): NumberedWrite {
     const nowMs = this.#clock.nowMs();
-    // Nanoseconds differ between two copies of a process, which may have the same random numbers.
+    // Derive the nonce from nanoseconds, because two clones of a process may generate the same random numbers.
     const nonce = Math.floor(Math.abs(nowMs % 1_000) * 1e6) % NONCE_BOUND;
     if (nowMs < this.#probeDueMs) return new NumberedWrite(this, undefined, nonce);
     if (this.#probeMs > 0) {
@@ -114,14 +117,14 @@ export class Numbering {
     return this.#current;
   }
 
-  /** Notes that the cluster takes tickets. */
+  /** Records that the cluster supports request ids. */
   accepted(): void {
     this.isSupported = true;
     this.#probeMs = 0;
     this.#probeDueMs = Number.NEGATIVE_INFINITY;
   }
 
-  /** Notes that a server takes no tickets. */
+  /** Records that a server does not support request ids. */
   unsupported(): void {
     this.isSupported = false;
     if (this.#probeMs > 0) return;
@@ -130,9 +133,9 @@ export class Numbering {
   }
 }
 
-/** One write over all its attempts, of which one runs at a time. */
+/** The retry state of one write. Its attempts run one at a time. */
 export class NumberedWrite {
-  /** Whether an attempt may have been applied. The write then keeps its ticket, and only the store's response can end it for certain. */
+  /** Whether an attempt may have been applied. The write then keeps its request id, and only the store's response settles its outcome. */
   isInDoubt = false;
   readonly #numbering: Numbering;
   readonly #nonce: number;
@@ -152,7 +155,7 @@ export class NumberedWrite {
     this.#number = session?.take() ?? 0;
   }
 
-  /** The ticket of the next attempt. Without one, the attempt is an ordinary write. */
+  /** The request id of the next attempt. Without one, the attempt is an ordinary write. */
   get ticket(): Ticket | undefined {
     const session = this.#session;
     if (session === undefined) return undefined;
@@ -165,7 +168,7 @@ export class NumberedWrite {
     };
   }
 
-  /** Whether a repetition can be expected to get this write's result. */
+  /** Whether the store is expected to deduplicate a retry and return the original result. */
   get isRecognised(): boolean {
     return this.#session !== undefined && this.#numbering.isSupported;
   }
@@ -187,7 +190,7 @@ export class NumberedWrite {
         this.succeeded();
         return 'fail';
       case 'unsupported':
-        // A member that lags behind an upgrade refuses a ticket that another member may have taken.
+        // A member that lags behind an upgrade refuses a request id that another member may have accepted.
         if (this.isInDoubt) return this.isRecognised ? 'retry' : 'unknown';
         if (session === undefined) return 'fail';
         this.#numbering.unsupported();

@@ -212,13 +212,15 @@ export function putOf(
   return { requestPut: { key: name, value, prevKv: previous, ttlMs: Math.ceil(ttlMs), ...REFUSED_ELSEWHERE } };
 }
 
-/** Returns one increment that does what two of the same key would do in turn. Only the first can create the key, so its `ttlMs` counts. */
+/**
+ * Returns one increment that does what two of the same key would do in sequence. Only the first can create the key, so its `ttlMs` counts.
+ */
 export function sumOf({ requestPut: first = {} }: Operation, { requestPut: second = {} }: Operation): Operation {
   const sum = op.increment(first.key ?? '', amountOf(first) + amountOf(second), { ttlMs: first.ttlMs });
   return within(rangeOfSum(first, second), sum);
 }
 
-/** Whether the caller has said what becomes of the key's lease. */
+/** Whether the caller has set `lease`, `keepLease` or `ttlMs`. */
 export function hasLifetime({ lease, keepLease, ttlMs }: PutSettings): boolean {
   return (lease ?? keepLease ?? ttlMs) !== undefined;
 }

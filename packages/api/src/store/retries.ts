@@ -7,13 +7,13 @@ import { openingIn } from '@quorate/proto/tickets';
 import { type CallFailure, outcomeOf } from '../common/call-failures.js';
 import type { NumberedWrite, RetryVerdict, Setback } from './numbering.js';
 
-/** The facts about a call that the decisions depend on. */
+/** The properties of a call that retry decisions depend on. */
 export interface CallFacts {
   /** Whether a second execution does no harm, as for a read. */
   readonly isRepeatable: boolean;
   /** Whether the caller repeats the write itself after an unknown outcome. */
   readonly isRepeatedByCaller: boolean;
-  /** Set for a write that a cluster of version 7 would recognise when it is repeated. */
+  /** Set for a write that a cluster of version 7 would deduplicate when it is retried. */
   readonly write?: NumberedWrite | undefined;
   /** See CallFailure.expectsVoter. */
   readonly expectsVoter: boolean;
@@ -25,7 +25,7 @@ export function isMemberUnfit(failure: CallFailure, { expectsVoter }: CallFacts)
   return isLocal && (passes === 'soon' || expectsVoter || failure.expectsVoter === true);
 }
 
-/** Returns whether a failed call may be sent again without a ticket. That is so for a write only if it was certainly not applied. */
+/** Returns whether a failed call may be sent again without a request id. A write qualifies only if it was certainly not applied. */
 function mayRepeat(failure: CallFailure, call: CallFacts): boolean {
   const mayPass =
     REFUSALS[refusalOf(failure)].passes === 'soon' ||
@@ -34,7 +34,7 @@ function mayRepeat(failure: CallFailure, call: CallFacts): boolean {
   return mayPass && outcomeOf(failure, call.isRepeatable) === 'rejected';
 }
 
-/** Returns what a failed attempt means for its write. Call this before decide(), which changes the write. */
+/** Classifies a failed attempt. Call this before decideRetry(), which changes the write's state. */
 export function setbackOf(failure: CallFailure, call: CallFacts): Setback {
   const refusal = refusalOf(failure);
   if (call.write?.ticket !== undefined && failure.stage === 'answered') {
@@ -45,7 +45,7 @@ export function setbackOf(failure: CallFailure, call: CallFacts): Setback {
   }
   const isUnfit = isMemberUnfit(failure, call);
   if (outcomeOf(failure, call.isRepeatable) === 'unknown') return { kind: 'unknown', isPassing: isUnfit };
-  // A write in doubt also waits for a rate limit, because giving up would leave its outcome unknown.
+  // A write that may have been applied also waits out a rate limit, because giving up would leave its outcome unknown.
   const mustWait = call.write?.isInDoubt === true && REFUSALS[refusal].passes === 'later';
   return { kind: 'refused', isPassing: mustWait || mayRepeat(failure, call) };
 }
@@ -56,7 +56,7 @@ export interface Decision {
   readonly failure: CallFailure;
 }
 
-/** Decides what follows a failed attempt, and tells the call's write of it. */
+/** Decides whether to retry a failed attempt, and records the failure in `call.write`. */
 export function decide(failure: CallFailure, call: CallFacts): Decision {
   const { write } = call;
   if (write === undefined) return { verdict: mayRepeat(failure, call) ? 'retry' : 'fail', failure };
@@ -65,7 +65,7 @@ export function decide(failure: CallFailure, call: CallFacts): Decision {
   return { verdict, failure: isWhole ? failure : inDoubtIf(write, failure) };
 }
 
-/** A refusal of a repetition must not read as if the write had not been applied. */
+/** Gives the failure an unknown outcome if an earlier attempt may have been applied. A refused retry must not read as "not applied". */
 export function inDoubtIf(write: NumberedWrite | undefined, failure: CallFailure): CallFailure {
   if (write?.isInDoubt !== true) return failure;
   if (failure.stage !== 'answered') return { ...failure, stage: 'sent' };
@@ -73,7 +73,7 @@ export function inDoubtIf(write: NumberedWrite | undefined, failure: CallFailure
   return { grpcCode: GRPC_CODES.UNAVAILABLE, message, stage: 'sent' };
 }
 
-/** Returns whether a call stops waiting for a silent member. A call that nobody would repeat stays, because the member may only pause. */
+/** Whether a call may give up on an unresponsive member. A call that nobody would retry keeps waiting: the member may only be paused. */
 export function mayLeave(stage: CallFailure['stage'], call: CallFacts): boolean {
   const isRepeated = call.isRepeatable || call.isRepeatedByCaller || call.write?.isRecognised === true;
   return stage === 'unsent' || isRepeated;

@@ -8,7 +8,7 @@ import type { Bounds } from '../common/bounds.js';
 import { StoreError } from '../common/errors.js';
 import type { Backend, RangeResult } from './backend.js';
 
-/** Most ranges in one request. This is etcd's default limit on the operations of a transaction. */
+/** Maximum number of ranges in one request. This is etcd's default limit on the operations of a transaction. */
 export const REQUEST_RANGES_MAX = 128;
 /** Milliseconds after which a read asks for a quorum again. A member that is cut off would otherwise never learn of a revoked permission. */
 const CONFIRMED_MS = 1_000;
@@ -21,7 +21,7 @@ export class RevisionReads {
   revision: number;
   readonly #backend: Backend;
   readonly #isSerializable: boolean;
-  /** The source of the last linearizable read, and the time at which that read began. */
+  /** The member that served the last linearizable read, and the time at which that read began. */
   #confirmed: { readonly source: unknown; readonly atMs: number } | undefined;
 
   /** With `isSerializable`, not even the first read asks for a quorum. */
@@ -35,7 +35,7 @@ export class RevisionReads {
     const [confirmed, atMs] = [this.#confirmed, this.#backend.clock.nowMs()];
     if (confirmed?.source !== undefined && atMs < confirmed.atMs + CONFIRMED_MS) {
       const local = await send(this.revision, true).catch(unlessBehind);
-      // After a failover, the response comes from a member that may have missed a revocation.
+      // After a failover, the response comes from a member that may have missed the revocation of a permission.
       if (local !== undefined && this.#backend.readSource?.() === confirmed.source) return local;
     }
     const source = this.#backend.readSource?.();

@@ -2,7 +2,7 @@
  * Adds three things to every backend:
  * - Its requests are published on the channel `quorate.call`. Without a subscriber, a request passes with one check.
  * - A call that close() interrupts fails with `stopped` instead of `cancelled`, which then always means that the caller aborted the call.
- * - A request from inside a transaction's function is shown to that transaction (boundary.ts).
+ * - A request from inside a transaction's function is reported to that transaction (transaction-scope.ts).
  */
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import type { CallOptions } from '../arguments/call-options.js';
@@ -21,7 +21,7 @@ function rangeEventOf({ key, rangeEnd }: MessageInit<RangeRequest>): CallEvent {
   return eventOf((rangeEnd?.length ?? 0) === 0 ? 'get' : 'range', key);
 }
 
-/** A guarded put or deletion travels as a transaction, so a transaction with one write is named for that write. */
+/** A put or deletion with `fence` or `once` is sent as a transaction, so a transaction with one write is traced as that write. */
 function txnEventOf({ success = [], failure = [] }: MessageInit<TxnRequest>): CallEvent {
   const [write, another] = [...success, ...failure].filter(({ requestRange }) => requestRange === undefined);
   if (another !== undefined) return { operation: 'txn' };
@@ -35,7 +35,7 @@ export function wrapped(backend: Backend): Backend {
   const { clock, name, closed, leases, callTimeoutMs, dispatch } = backend;
   const [get, remove] = [backend.get?.bind(backend), backend.delete?.bind(backend)];
   const [put, putIf] = [backend.put?.bind(backend), backend.putIf?.bind(backend)];
-  /** `event` is false while nobody listens. */
+  /** Traces a request and maps its cancellation error. `event` is false while tracing has no subscriber. */
   const run = <Result>(event: CallEvent | false, call: CallOptions, send: () => Promise<Result>): Promise<Result> => {
     const mapped = (): Promise<Result> =>
       send().catch((error: unknown) => {
@@ -44,7 +44,7 @@ export function wrapped(backend: Backend): Backend {
       });
     return event === false ? mapped() : CALLS.run(event, mapped);
   };
-  /** `request` is false outside a watched function. */
+  /** Like run(), and reports the request to the enclosing transactions. `request` is false outside a transaction's function. */
   const show = <Result extends AnyResult>(
     request: MessageInit<TxnRequest> | false,
     event: CallEvent | false,
@@ -98,7 +98,7 @@ export function wrapped(backend: Backend): Backend {
         return CALLS.isOn ? CALLS.run(eventOf('get', key), () => get(key, call)) : get(key, call);
       },
     }),
-    // A put that the fast path declines comes back as a transaction.
+    // Inside a transaction's function, decline the fast path. The put is then sent through txn(), where it is observed.
     ...(put && { put: (key, value, call) => (isWatched() ? undefined : direct(key, call, put(key, value, call))) }),
     ...(putIf && {
       putIf: (key, modRevision, value, call) =>

@@ -85,7 +85,7 @@ const REMEMBERED_MS = 600_000;
 /** The first character of a `once` marker key's value: '1' if the transaction's conditions were true, and '0' otherwise. */
 const [TRUE, FALSE] = ['1', '0'];
 
-/** Sends a transaction with its guards. */
+/** Sends a transaction with its `fence` and `once` options. */
 export interface TxnSender {
   run(transaction: Transaction, options: CallOptions & Guards): Promise<GuardedResult>;
 }
@@ -139,14 +139,16 @@ export class Writes implements TxnSender {
     return { revision, ...(marker && { first: firstWriteOf(marker) }) };
   }
 
-  /** Makes this store's further writes with the fence fail, although its key may still exist. Returns the function that ends this. */
+  /**
+   * Makes this store's further writes with the fence fail, although its key may still exist. Returns a function that undoes the revocation.
+   */
   revoke(fence: Fence): () => void {
     const name = nameOf(fence);
     this.#revoked.add(name);
     return () => void this.#revoked.delete(name);
   }
 
-  /** A revoked fence becomes one that no key matches. Its write is still sent, because `once` may know it as applied. */
+  /** A revoked fence becomes one that no key matches. Its write is still sent, because its `once` id may show an earlier success. */
   #unlessRevoked(fence: Fence): Fence {
     const isRevoked = this.#revoked.size > 0 && this.#revoked.has(nameOf(fence));
     return isRevoked ? { key: fence.key, revision: Number.MAX_SAFE_INTEGER } : fence;
@@ -200,7 +202,7 @@ function firstWriteOf({ createRevision, value }: KeyValue): FirstWrite {
 
 interface Once {
   readonly markers: readonly Uint8Array[];
-  /** The lease that ends the markers. */
+  /** The lease with which the marker keys expire. */
   readonly lease: bigint;
   readonly fence: Fence | undefined;
 }

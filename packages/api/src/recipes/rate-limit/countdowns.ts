@@ -1,14 +1,19 @@
-/** Compatibility code, frozen: recognises a countdown at a store that cannot check limits. countdowns.ts in @quorate/proto has the rules. */
+/**
+ * Frozen compatibility code for a store without server-side rate limits. Recognizes a countdown: a limit whose caller passes the shrinking
+ * time until a reset as `perMs`. countdowns.ts in @quorate/proto has the rules.
+ */
 import { arePeriodsNear, continuesCountdown, isSecondLimit } from '@quorate/proto/countdowns';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
 import type { KeyValue } from '../../store/backend.js';
 import type { BasicStore } from '../../store/basic-store.js';
 
-/** The count that the longer of two fixed limits records. Only a near period continues such a call as a countdown. */
+/** Recorded in place of the count by the longer of two constant limits. Only a nearly equal period then counts as its countdown. */
 const FIXED = 0;
 
-/** Returns the end of a slot's value, which records the count. The fraction is so small that every release parses the value as the TTL. */
+/**
+ * Returns the suffix that records the count in a slot's value: a fraction so small that every release still parses the value as the TTL.
+ */
 function countMark(count: number): string {
   return `.${'0'.repeat(17)}${count}`;
 }
@@ -21,7 +26,7 @@ function withCount(slots: readonly KeyValue[], count: number): readonly KeyValue
   return slots.filter((slot) => textOf(slot.value).endsWith(countMark(count)) && Number.isSafeInteger(periodOf(slot)));
 }
 
-/** Whether a check continues a countdown whose calls have these slots. */
+/** Whether `ttlMs` is the remaining time of the period that these slots were taken with, so that the call shares their window. */
 export async function isCountdown(
   store: BasicStore,
   slots: readonly KeyValue[],
@@ -39,7 +44,10 @@ export async function isCountdown(
   return continuesCountdown(ttlMs, periodOf(longest), remainingSeconds * 1000 + 1);
 }
 
-/** Whether a shorter limit with this count has just taken one of the slots. It must not pass for this limit's countdown later. */
+/**
+ * Whether a shorter limit with this count has just taken one of the slots. Its period must not be mistaken later for the remaining time of
+ * this limit.
+ */
 async function followsShorterLimit(
   store: BasicStore,
   slots: readonly KeyValue[],

@@ -1,10 +1,10 @@
 /** Warns of a limit whose `perMs` or `resetAt` is computed anew for each call. */
 import { warnOfMistake } from '../../common/warnings.js';
 
-/** Most names whose values are remembered. */
+/** Maximum number of rate limits whose option values are remembered. */
 const NAMES_MAX = 1_000;
 
-/** For each option, the number of values of one name that causes the warning. A name may have a period for each unit of time. */
+/** For each option, the number of distinct values that triggers the warning. One name may rightly have limits per second, minute, etc. */
 const DRIFTS = {
   perMs: {
     values: 8,
@@ -20,7 +20,7 @@ const DRIFTS = {
 
 export class Drift {
   readonly #option: keyof typeof DRIFTS;
-  /** The values that each name has had. Undefined after the warning. */
+  /** The option's distinct values, by limit name. Undefined once the warning was emitted. */
   #values: Map<string, readonly number[]> | undefined = new Map();
 
   constructor(option: keyof typeof DRIFTS) {

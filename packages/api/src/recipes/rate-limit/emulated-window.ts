@@ -1,4 +1,4 @@
-/** A sliding window at a store that cannot check one: the client reads the slots, and takes one by compare-and-set. */
+/** A client-side sliding window, for a store without server-side rate limits: reads the slots, and takes one by compare-and-set. */
 import { arePeriodsApart, periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
@@ -88,13 +88,13 @@ function remains({ key, value }: KeyValue): Condition {
 
 interface ChosenWindow {
   readonly window: SlidingWindow;
-  /** The condition under which the choice still holds. */
+  /** The transaction condition under which this window is still the right one. */
   readonly condition: Condition;
-  /** Slots of all the name's periods, if the window is the period's own. */
+  /** The slots of all periods of this limit name. Set only if the window is under the period's own prefix. */
   readonly beside?: readonly KeyValue[];
 }
 
-/** Finds the window of a period. */
+/** Finds the key prefix and the occupied slots for a limit with the period `ttlMs`. */
 async function windowOf(
   store: BasicStore,
   prefix: string,
@@ -104,7 +104,7 @@ async function windowOf(
 ): Promise<ChosenWindow> {
   const plain = await readWindow(store, prefix, count, left);
   const [first] = plain.slots;
-  // The empty slots of the oldest clients count for any period.
+  // The oldest clients write slots with an empty value, which match any period.
   if (first !== undefined && !arePeriodsApart(periodOf(first) || ttlMs, ttlMs))
     return { window: plain, condition: remains(first) };
   const others = await store.kv.range({ ...periodsRange(prefix), limit: LISTED_MAX, ...left() });

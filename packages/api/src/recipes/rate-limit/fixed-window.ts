@@ -3,8 +3,8 @@
  *
  *     quorate/limits/NAME/until-1893456000000
  *
- * The key's name decides which window a call counts in, so no clock has to agree with another at the moment of the reset. The key only
- * has to outlive the last process that still names it.
+ * The key's name decides which window a call counts in, so no clock has to agree with another at the moment of the reset. The key only has
+ * to outlive the last process that still uses it.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { textOf } from '../../arguments/values.js';
@@ -21,7 +21,7 @@ import type { RateLimitResult } from './options.js';
 const PAST_MS_MAX = 60_000;
 /** Milliseconds for which a counter outlives its `resetAt`. The second minute is for the difference between the processes' clocks. */
 const KEPT_MS = 2 * PAST_MS_MAX;
-/** Most full windows that a process remembers. */
+/** Maximum number of exhausted windows that a process remembers. */
 const FULL_MAX = 10_000;
 
 interface Check {
@@ -30,7 +30,7 @@ interface Check {
   readonly ttlMs: number;
 }
 
-/** The calls that remain after an allowed one, or undefined for a refused one. */
+/** The number of calls still allowed after this one, or undefined if this call is refused. */
 type Answer = number | undefined;
 
 export class FixedWindows {
@@ -75,7 +75,7 @@ export class FixedWindows {
     return (await this.#send([check], left))[0];
   }
 
-  /** Counts the checks in one transaction. If the store refuses it, drops the checks that do not fit, and counts the others. */
+  /** Increments the counters in one transaction. If the store refuses it, drops the checks that exceed their limit, and retries. */
   async #send(checks: readonly Check[], left: () => Bounds): Promise<readonly Answer[]> {
     let answers = new Map<Check, number>();
     for (let open = checks; open.length > 0 && answers.size === 0; ) {
@@ -98,7 +98,7 @@ export class FixedWindows {
     });
   }
 
-  /** Counts all checks or none. Returns the calls that remain after each. */
+  /** Increments the counters atomically. Returns the number of calls still allowed after each check. */
   async #count(checks: readonly Check[], call: Bounds): Promise<Map<Check, number>> {
     const windows = new Map<string, [Check, ...Check[]]>();
     for (const check of checks) if (windows.get(check.key)?.push(check) === undefined) windows.set(check.key, [check]);

@@ -5,14 +5,14 @@ import { type ScheduleProcess, type ScheduleState, settledMsOf } from './state.j
 
 export interface Miss {
   readonly plannedAt: number;
-  /** Start of this process. The miss stands for all times of the pattern until then. */
+  /** Start time of this process. One missed run represents all cron times until then. */
   readonly untilMs: number;
   /** Time from which no other process is expected to start the run. */
   readonly certainAt: number;
 }
 
 export class Misses {
-  /** Time since which the schedule has had this process's pattern. A new pattern has missed none of its earlier times. */
+  /** Time since which the schedule has had this process's cron pattern. Earlier cron times do not count as missed. */
   readonly sinceMs: number;
   readonly #times: Cron;
   readonly #startedAt: number;

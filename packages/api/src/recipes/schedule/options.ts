@@ -11,7 +11,7 @@ export interface ScheduleOptions {
   readonly ttlMs?: number;
   /** Number of times that a run may lose its process or its lock before the run counts as failed. Default: 10. */
   readonly attempts?: number;
-  /** Whether a run that fell due while no process was up starts late. One run stands for all that were missed. Default: false. */
+  /** Whether a run that fell due while no process was up starts late. One run replaces all that were missed. Default: false. */
   readonly catchUp?: boolean;
   /** Timeout in milliseconds for the first contact with the store. During later outages, the schedule simply waits. Default: no limit. */
   readonly deadlineMs?: number;

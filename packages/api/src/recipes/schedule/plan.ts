@@ -1,4 +1,4 @@
-/** Decides which time of the pattern a process waits for, and skips the times that need no run. */
+/** Chooses the next cron time that a process waits for, and skips the times that need no run. */
 import type { Cron } from 'croner';
 import type { Clock } from '../../common/clock.js';
 import { isMissed, type ScheduleState } from './state.js';
@@ -6,7 +6,10 @@ import { isMissed, type ScheduleState } from './state.js';
 /** Maximum tolerated clock skew between processes, in milliseconds. */
 export const CLOCKS_DIFFER_MS = 60_000;
 
-/** Whether `last` is too far in the future to count. Otherwise one process with a wrong clock could make all processes skip their runs. */
+/**
+ * Whether the last run's stored time is too far in the future to count. Otherwise one process with a wrong clock could make all processes
+ * skip their runs.
+ */
 export function isLastWrong({ lastMs }: ScheduleState, nowMs: number): boolean {
   return lastMs > nowMs + CLOCKS_DIFFER_MS;
 }
@@ -16,12 +19,12 @@ export class SchedulePlan {
   nextMs: number;
   readonly #name: string;
   readonly #times: Cron;
-  /** Start of the process, until the first update. */
+  /** Start time of the process. Cleared by the first update(). */
   #startedAt: number | undefined;
   /** Revision of the key `last` at the first read after `nextMs`; undefined until that read. */
   #lastWhenDue: number | undefined;
   readonly #clock: Clock;
-  /** Largest lead of the wall clock over the monotonic clock since the plan was made, in milliseconds. */
+  /** Largest offset of the wall clock from the monotonic clock since the plan was made, in milliseconds. */
   #leadMs: number;
   /** Monotonic time of the last call of followClock(). */
   #checkedMs: number;
@@ -41,7 +44,7 @@ export class SchedulePlan {
     return this.#lastWhenDue !== undefined;
   }
 
-  /** Plans again if the wall clock has been set back, and returns whether it has. A step within CLOCKS_DIFFER_MS is waited out. */
+  /** Plans again if the wall clock has been set back, and returns whether it has. A jump within CLOCK_SKEW_MS_MAX is waited out. */
   followClock(): boolean {
     const previousMs = this.#checkedMs;
     this.#checkedMs = this.#clock.nowMs();
@@ -49,13 +52,13 @@ export class SchedulePlan {
     const isSetBack = leadMs < this.#leadMs - CLOCKS_DIFFER_MS;
     if (isSetBack || leadMs > this.#leadMs) this.#leadMs = leadMs;
     if (!isSetBack) return false;
-    // The step may have come just after the previous check, and a run may have fallen due since.
+    // The clock may have been set back just after the previous check, and a run may have fallen due since.
     this.nextMs = Math.min(this.nextMs, this.#after(previousMs + leadMs));
     this.#lastWhenDue = undefined;
     return true;
   }
 
-  /** Takes in a state that was requested at `askedMs` and arrived at `nowMs`. */
+  /** Advances the plan, given a state that was requested at `requestedMs` and arrived at `nowMs`. */
   update(state: ScheduleState, askedMs: number, nowMs: number): void {
     if (this.#startedAt !== undefined) this.#adopt(state, this.#startedAt);
     this.#startedAt = undefined;
@@ -67,7 +70,7 @@ export class SchedulePlan {
       const isCovered = !isWrong && state.lastMs >= this.nextMs;
       // A clock that was set back reaches the time of a finished run again.
       const isDone = state.runs.some((run) => run.plannedAt === this.nextMs && !run.triggered && !isMissed(run));
-      // A write to `last` after the planned time ends a run that was in progress then, whatever time its process wrote.
+      // If `last` was written after the planned time, a run was in progress at that time, so skip it whatever value was written.
       if (!isCovered && !isDone && !state.paused && lastRevision === this.#lastWhenDue) return;
       this.nextMs = this.#after(Math.max(this.nextMs, isCovered && state.isLastAnEnd ? state.lastMs : askedMs));
       this.#lastWhenDue = undefined;

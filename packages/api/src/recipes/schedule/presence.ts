@@ -1,4 +1,4 @@
-/** The keys that show a schedule and its processes to people. Only the search for missed runs depends on them. */
+/** Publishes a schedule's settings and processes for operators. Only the detection of missed runs depends on these keys. */
 import { StoreError } from '../../common/errors.js';
 import { linked, onAbort } from '../../common/signals.js';
 import type { BasicStore } from '../../store/basic-store.js';
@@ -8,12 +8,12 @@ import { commit, leasesOf } from '../reserve.js';
 import { isRetryable, persist } from '../retry.js';
 import type { ScheduleKeys, ScheduleProcess } from './state.js';
 
-/** Milliseconds for which a dead process is still shown. Most schedules are idle for hours, so their renewals should be rare. */
+/** Milliseconds for which a dead process is still listed. Most schedules are idle for hours, so lease renewals should be rare. */
 const SHOWN_MS = 60_000;
 /** Longest wait in milliseconds for the revocation of a lease, which otherwise expires. */
 const REVOKE_MS = 1_000;
 
-/** Shows this process until the signal is aborted, and again whenever its lease is lost. */
+/** Keeps this process registered until the signal is aborted. Registers again whenever the lease is lost. */
 export async function show(
   store: BasicStore,
   keys: ScheduleKeys,

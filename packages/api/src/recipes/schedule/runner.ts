@@ -88,7 +88,9 @@ export class Runner {
     });
   }
 
-  /** Records and reports a missed run. `last` stays, so a process that was only cut off from the store still starts the run. */
+  /**
+   * Records and reports a missed run. The key `last` is unchanged, so a process that was only cut off from the store still starts the run.
+   */
   async miss(state: ScheduleState, { plannedAt, untilMs }: Miss): Promise<void> {
     const { store, name, keys, onError, stopping: signal } = this.#participant;
     const run = { plannedAt, startedAt: untilMs, process: store.processName, attempt: 0, triggered: false };
@@ -161,7 +163,7 @@ export class Runner {
       release,
       [Symbol.asyncDispose]: release,
     };
-    // The excuse is written at once, because the process may exit before the function ends.
+    // Refund the attempt as soon as the run is interrupted, because the process may exit before the function ends.
     let excused: Promise<void> | undefined;
     const forget = onAbort(interrupted, () => {
       excused = this.#excuse(begun);
@@ -174,14 +176,14 @@ export class Runner {
     }
     forget();
     await excused;
-    // An error after an abort is no failure of the run, which stays begun and is repeated.
+    // An error after an abort does not fail the run. The run stays unfinished and is retried.
     if (failure !== undefined && signal.aborted && recorded === undefined) return;
     // A failed run is recorded too. Otherwise each process would repeat the run and hit the same error.
     const isRecorded = await end(failure && { error: messageWithCauses(failure.error) });
     if (isRecorded && failure !== undefined) onError(failure.error);
   }
 
-  /** Takes the attempt off the count, so that a deployment of many processes cannot use up the attempts of a long run. */
+  /** Excludes the attempt from the `attempts` limit, so that a rolling deployment cannot use up the attempts of a long run. */
   async #excuse(begun: BegunRun): Promise<void> {
     const { store, keys } = this.#participant;
     const put = op.put(keys.begun, JSON.stringify({ ...begun, counted: begun.counted - 1 }));

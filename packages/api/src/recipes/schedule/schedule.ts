@@ -1,4 +1,4 @@
-/** Shows schedules to people, and lets them trigger, pause and destroy one. None of these calls takes part in a schedule. */
+/** Administration of schedules: list, inspect, trigger, pause and destroy. None of these calls executes runs. */
 
 import { CALL, type CallOptions } from '../../arguments/call-options.js';
 import type { Table } from '../../arguments/checks.js';
@@ -26,7 +26,7 @@ import {
 } from './state.js';
 
 export interface SchedulesOptions extends CallOptions {
-  /** Beginning of the names. A user needs the permission to read all keys with this prefix. Default: every schedule. */
+  /** Prefix of the schedule names. A user needs the permission to read all keys with this prefix. Default: every schedule. */
   readonly prefix?: string;
 }
 
@@ -39,9 +39,9 @@ export interface ScheduleStatus {
   readonly pattern?: string;
   readonly timeZone?: string;
   readonly paused: boolean;
-  /** Next time of the pattern, by the caller's clock. Absent while the schedule is paused. */
+  /** Next planned run time, by the caller's clock. Absent while the schedule is paused. */
   readonly nextAt?: number;
-  /** First time of the pattern that has passed since the last run. Present only while no process takes part. */
+  /** First planned time that has passed since the last run. Present only while no process runs the schedule. */
   readonly missedAt?: number;
   /** Time of a call to trigger() whose run has not begun. */
   readonly triggeredAt?: number;
@@ -51,9 +51,9 @@ export interface ScheduleStatus {
   readonly interrupted?: StartedRun;
   /** The last ten runs that have ended or were missed, newest first. */
   readonly runs: readonly EndedRun[];
-  /** The processes that take part, oldest first. A process that has died stays for up to a minute. */
+  /** The processes that run the schedule, oldest first. A process that has died stays listed for up to a minute. */
   readonly processes: readonly ScheduleProcess[];
-  /** What is wrong with a stored record. The other fields leave that record out. */
+  /** Description of an invalid stored record. The other fields leave that record out. */
   readonly problem?: string;
 }
 

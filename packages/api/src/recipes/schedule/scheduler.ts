@@ -80,7 +80,7 @@ export async function schedule(
   if (errors.length > 0) throw errors[0];
 }
 
-/** Rejects if the store does not answer before the deadline. */
+/** Rejects if the store does not respond before the deadline. */
 async function reach(store: BasicStore, name: string, deadlineMs: number, signal?: AbortSignal): Promise<void> {
   const ends = linked(signal, store.draining);
   const deadline = deadlineOf(store, name, ends, deadlineMs);
@@ -127,7 +127,7 @@ class Scheduler {
         if (this.#plan.followClock()) continue;
         const wanted = this.#wanted(state, askedMs);
         const miss = this.#unplanned(misses.firstIn(state, askedMs));
-        // The next run would hide the miss, so the miss comes first even if it is not certain yet.
+        // The next run would hide the missed run, so handle the missed run first, even if another process might still start it.
         if (miss !== undefined && (catchUp || wanted !== undefined || miss.certainAt <= askedMs)) {
           if (catchUp) await this.#runner.run(state, { plannedAt: miss.plannedAt, triggered: false });
           else await this.#runner.miss(state, miss);
@@ -150,7 +150,10 @@ class Scheduler {
     return state.triggeredAt === undefined ? undefined : { plannedAt: state.triggeredAt, triggered: true };
   }
 
-  /** The plan itself can hold a time from before the process started: after the clock was set back, or beside release 0.3.0. */
+  /**
+   * Ignores a missed run that the plan already covers. The plan can hold a time from before the process started: after the clock was set
+   * back, or when a process of release 0.3.0 holds the lock.
+   */
   #unplanned(miss: Miss | undefined): Miss | undefined {
     return miss !== undefined && miss.plannedAt < this.#plan.nextMs ? miss : undefined;
   }

@@ -1,11 +1,11 @@
 /**
- * The keys of a schedule, below `quorate/schedules/<name>/`, and what they say.
+ * The keys of a schedule, below `quorate/schedules/<name>/`, and their values.
  *
  *     last           a time in ISO format; every run that was due until then is done or skipped
  *     run/<lease>    the lock of a run, in the layout of wait-queue.ts; the value names the process
  *
- * Processes of release 0.3.0 share a schedule through the keys above. They wait in line for the lock, write the planned time of their run
- * to `last`, and ignore the keys below.
+ * Processes of release 0.3.0 share a schedule through the keys above. They queue for the lock, write the planned time of their run to
+ * `last`, and ignore the keys below.
  *
  *     .schedule/begun               the run that has begun and not ended (BegunRun); outlives its process
  *     .schedule/runs                the last runs that have ended, newest first; written together with `last`, except for a miss
@@ -95,14 +95,14 @@ export function keysOf(
   };
 }
 
-/** Returns the name of the schedule whose existence a key shows. */
+/** Returns the schedule's name if the key is its `last` or `settings` key. */
 export function nameIn(key: Uint8Array): string | undefined {
   return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(wholeTextOf(key)?.slice(PREFIX.length) ?? '')?.[1];
 }
 
 /** Number of ended runs that are kept. */
 export const RUNS_MAX = 10;
-/** Most processes that are read. */
+/** Maximum number of process records to read. */
 const PROCESSES_MAX = 1_000;
 
 const STARTED: FieldTypes<StartedRun> = {
@@ -124,19 +124,19 @@ const PROCESS: FieldTypes<ScheduleProcess> = {
   attempts: 'number',
 };
 
-/** A schedule at one revision. A value that is not understood counts as absent. */
+/** A schedule at one revision. An unparsable value counts as absent. */
 export interface ScheduleState {
-  /** The conditions under which no key of the schedule has been written since. */
+  /** Transaction conditions that hold only if no key of the schedule has been written since this read. */
   readonly unchanged: readonly Condition[];
   readonly last: KeyValue | undefined;
-  /** The time in `last`; NaN without one. */
+  /** The time stored in the key `last`, up to which all runs are done or skipped. NaN if there is none. */
   readonly lastMs: number;
   /** Whether `lastMs` is the end of a run. Release 0.3.0 writes the planned time. */
   readonly isLastAnEnd: boolean;
   /** The key that holds the lock. */
   readonly holder: KeyValue | undefined;
   readonly begun: BegunRun | undefined;
-  /** Whether the holder of the lock works on `begun`. */
+  /** Whether the lock's holder is executing the unfinished run, `begun`. */
   readonly isBegunHeld: boolean;
   readonly runs: readonly EndedRun[];
   readonly triggeredAt: number | undefined;
@@ -147,7 +147,7 @@ export interface ScheduleState {
   readonly sinceMs: number | undefined;
   /** Oldest first. Empty unless `withProcesses` was asked for. */
   readonly processes: readonly ScheduleProcess[];
-  /** The keys whose values were not understood. */
+  /** The keys whose values could not be parsed. */
   readonly badKeys: readonly Uint8Array[];
 }
 
@@ -171,7 +171,7 @@ export async function stateOf(
   const [paused, last, begunKey, runsKey, trigger, resumed, settingsKey] = found.slice(1).map(([first]) => first);
   const badKeys: Uint8Array[] = [];
   const read = <Value>(at: KeyValue | undefined, parse: (record: unknown) => Value | undefined): Value | undefined => {
-    // The record of a run names a key, and JSON may spell a character with six.
+    // A run's record contains the lock key, and JSON escaping can turn one character into six.
     const value = at && parse(recordIn(at.value, RECORD_BYTES_MAX + 6 * keys.lock.length));
     if (at !== undefined && value === undefined) badKeys.push(at.key);
     return value;
@@ -204,15 +204,15 @@ export async function stateOf(
 }
 
 /**
- * Whether a process of release 0.3.0 may have repeated the run, which leaves `begun` in place. After two writes to `last`, nothing tells
- * what the first was for, and the run must not be doubled.
+ * Whether a process of release 0.3.0 may have repeated the run, which leaves `begun` in place. After two writes to `last`, the first value
+ * is unknown, so assume a repeat: the run must not execute twice.
  */
 function wasRepeated(begun: BegunRun, lastVersion: number, lastMs: number): boolean {
   const writes = lastVersion - begun.lastVersion;
   return !begun.triggered && (writes > 1 || (writes === 1 && lastMs === begun.plannedAt));
 }
 
-/** A miss has no field of its own, because a process of release 0.7.0 drops unknown fields when it adds a run. */
+/** A missed run is stored as attempt 0, because a process of release 0.7.0 drops unknown fields when it adds a run. */
 export function isMissed(run: Partial<StartedRun> | undefined): boolean {
   return run?.attempt === 0;
 }

@@ -15,7 +15,7 @@ import { spansChangedBy } from '../../store/markers.js';
 import type { ReadSet } from './read-set.js';
 import { warnOf } from './slips.js';
 
-/** The number of runs in a row whose direct writes may defeat their commit. With a shared pool, two in a row happen by chance. */
+/** Limit on consecutive attempts that conflict with their own outside writes. With a shared pool, two in a row happen by chance. */
 const DEFEATS_MAX = 3;
 
 interface DirectWrite {
@@ -24,12 +24,12 @@ interface DirectWrite {
   revision: number;
 }
 
-/** The direct requests of all runs of one call. */
+/** Tracks the requests that bypass `tx`, over all attempts of one transact() call. */
 export class DirectCalls {
   readonly #backend: Backend;
-  /** The direct writes of the newest run. */
+  /** The latest attempt's writes outside the transaction. */
   #writes: DirectWrite[] = [];
-  /** The number of runs in a row whose direct writes have defeated their commit. */
+  /** The number of consecutive attempts that conflicted with their own outside writes. */
   #defeats = 0;
 
   constructor(backend: Backend) {
@@ -42,7 +42,7 @@ export class DirectCalls {
     return watched(this.#backend, (request) => this.#notice(request), run);
   }
 
-  /** Counts a run that could not commit, and throws at DEFEATS_MAX. */
+  /** Records an attempt that could not commit, and throws at SELF_CONFLICTS_MAX. */
   checkRepeatable(reads: ReadSet): void {
     const clash = this.#writes
       .flatMap(({ changed, revision }) => (revision > reads.revision ? changed : []))
@@ -58,7 +58,7 @@ export class DirectCalls {
   #notice(request: MessageInit<TxnRequest>): ReturnType<Observer> {
     const { compare = [], success = [], failure = [] } = request;
     const changed = spansChangedBy([...success, ...failure]);
-    // The markers of `once` come before the caller's own keys.
+    // Report the last key, because the idempotency markers of `once` come before the caller's own keys.
     const last = changed.at(-1);
     if (last === undefined) {
       warnOf(this.#backend, 'read', spanOf(success[0]?.requestRange ?? compare[0] ?? {}).start);

@@ -16,19 +16,19 @@ export interface ReadPage {
   readonly keysOnly: boolean;
 }
 
-/** Most bytes of values that a run fetches before its function asks for them. */
+/** Maximum bytes of values that a retry prefetches. */
 const FETCHED_BYTES_MAX = 1024 * 1024;
 
 export class ReadSet {
   readonly #reads: SharedReads;
   readonly #keys = new Map<string, Condition>();
   readonly #ranges = new Map<string, { readonly selected: Span; readonly condition: Condition }>();
-  /** The single keys that the function has read, by id, up to FETCHED_BYTES_MAX. */
+  /** The single keys that the function has read, by id, up to PREFETCH_BYTES_MAX. */
   readonly #asked = new Map<string, Uint8Array>();
   #askedBytes = 0;
-  /** The keys of the previous run, until the first read fetches them. */
+  /** The keys that the previous attempt read. The first read prefetches them and empties this list. */
   #expected: readonly Uint8Array[];
-  /** The fetched keys that the function has not read yet. */
+  /** The prefetched keys that the function has not read yet. */
   readonly #fetched = new Map<string, Promise<KeyValue | undefined>>();
 
   constructor(backend: Backend, left: () => Bounds, revision: number, previous?: ReadSet) {
@@ -65,8 +65,8 @@ export class ReadSet {
   }
 
   /**
-   * Guards a `part` of the range `selected`, in which the store had the keys `found`. A comparison over a range sees only the keys that exist
-   * at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
+   * Adds commit conditions for a `part` of the range `selected`, in which the store had the keys `found`. A comparison over a range sees
+   * only the keys that exist at the commit. It thus notices an insertion, but a deletion shows only in the comparison of that key.
    */
   guardRange(selected: Span, part: KeyRange, found: readonly KeyValue[]): void {
     const condition: Condition = { ...part, target: 'MOD', result: 'LESS', modRevision: this.revision + 1 };
@@ -94,7 +94,7 @@ export class ReadSet {
     return [...keys, ...ranges.map(({ start }) => start)];
   }
 
-  /** Describes the keys and ranges that this run has found in another state than an earlier run. */
+  /** Describes the keys and ranges that changed between an earlier attempt's reads and this one's. */
   changedSince(earlier: ReadSet): readonly string[] {
     const changed = new Set<string>();
     for (const id of new Set([...this.#keys.keys(), ...earlier.#keys.keys()])) {
@@ -110,7 +110,7 @@ export class ReadSet {
     return [...changed];
   }
 
-  /** Describes all guarded ranges and keys. */
+  /** Descriptions of all ranges and keys that the commit checks for conflicts. */
   get guarded(): readonly string[] {
     const ranges = Array.from(this.#ranges.values(), ({ selected }) => described(selected));
     return [...ranges, ...Array.from(this.#keys.keys(), textOfId)];
@@ -139,12 +139,12 @@ export class ReadSet {
   async #withFetched(keys: readonly Uint8Array[]): Promise<readonly (KeyValue | undefined)[]> {
     const fetched = keys.map((key) => {
       const found = this.#fetched.get(idOf(key));
-      // The function may change the bytes that it gets, so a second read needs its own.
+      // The function may change the bytes that it gets, so a second read needs its own copy.
       this.#fetched.delete(idOf(key));
       return found;
     });
     const others = keys.filter((_, at) => fetched[at] === undefined);
-    // The fetch may have failed for a key that this run does not read, or for its size.
+    // The prefetch may have failed because of its size, or of a key that this attempt does not need. Then read again.
     const [known, rest] = await Promise.all([
       Promise.all(fetched.map(async (found) => await found)).catch(() => undefined),
       others.length === 0 ? [] : this.#read(others),

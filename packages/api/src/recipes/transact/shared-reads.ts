@@ -50,7 +50,7 @@ export class SharedReads {
     }
   }
 
-  /** The first read takes the newest revision, and reads beside it wait to learn that revision. */
+  /** The first read takes the newest revision, and concurrent reads wait to learn that revision. */
   async #send(ranges: Ranges): Promise<readonly RangeFound[]> {
     // Even without a first read, this waits for one microtask, in which the other reads join the batch.
     do await this.#firstRead;
@@ -71,7 +71,7 @@ export class SharedReads {
     }
   }
 
-  /** A lone range travels outside a transaction, where its result may be larger. */
+  /** A single range is sent as a plain Range request, which allows a larger response than a transaction. */
   #request(ranges: Ranges): Promise<readonly RangeFound[]> {
     const [range] = ranges;
     if (ranges.length > 1 || range?.rangeEnd === undefined) return this.#reads.ranges(ranges, this.#left);

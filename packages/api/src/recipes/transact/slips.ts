@@ -1,4 +1,4 @@
-/** Warnings of calls in a transaction's function that are probably wrong. They are no errors, because a program may mean them. */
+/** Warns of calls in a transaction's function that are probably mistakes. They do not throw, because they may be intended. */
 import { textOfId } from '../../common/key-texts.js';
 import { warnOfMistake } from '../../common/warnings.js';
 import type { Backend, KeyValue } from '../../store/backend.js';
@@ -23,7 +23,7 @@ type Slip = keyof typeof SLIPS;
 
 const warned = new WeakMap<Backend, Set<Slip>>();
 
-/** Warns once for each store and kind of slip. `id` is the key's. */
+/** Warns once for each store and kind of mistake. `id` is the affected key (see keyIdOf). */
 export function warnOf(backend: Backend, slip: Slip, id: string = ''): void {
   const known = warned.get(backend) ?? new Set();
   if (known.has(slip)) return;
@@ -39,13 +39,13 @@ export function muteSlips(store: BasicStore): void {
 interface Use {
   /** The number of reads that have begun since the last put. */
   reads: number;
-  /** Whether a put has outdated another read than its own. */
+  /** Whether the key was read more than once before a put, which left one of those reads stale. */
   hasStaleRead: boolean;
   hasLease: boolean;
   isGuarded: boolean;
 }
 
-/** Compares each put of one run with the earlier reads of its key. */
+/** Detects likely mistakes, such as lost updates, by comparing each put of an attempt with the earlier reads of its key. */
 export class KeyUses {
   readonly #backend: Backend;
   readonly #uses = new Map<string, Use>();
@@ -76,7 +76,7 @@ export class KeyUses {
     use.reads = 0;
   }
 
-  /** A put after a deletion makes a new key, which owes nothing to the earlier reads. */
+  /** A put after a deletion makes a new key, which does not depend on the earlier reads. */
   noteDeletion(id: string): void {
     this.#uses.delete(id);
   }

@@ -64,8 +64,8 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
   /** The reads of the last three runs, newest first. The deadline may have cut the newest short. */
   #runs: readonly ReadSet[] = [];
   /**
-   * A second run may write other keys than the first, or none, so the record of `once` cannot belong to the written keys. It belongs to the
-   * id, as if that were a key.
+   * The keys under which the `once` marker is stored: here the id itself, treated as a key. The written keys cannot serve, because a second
+   * attempt may write other keys than the first, or none.
    */
   readonly #scope: Transaction['scope'];
 
@@ -119,7 +119,7 @@ class TransactCall<Result> implements OptimisticWrite<Result> {
     return new StoreError('conflict', 'rejected', `${message}: ${this.#obstacle(busy)}`);
   }
 
-  /** A failed commit does not say which condition was false, but the next run reads the change. */
+  /** Explains the conflict. A failed commit does not say which condition was false, so compare the reads of successive attempts. */
   #obstacle(busy: string | undefined): string {
     const runs = this.#runs;
     const changed = runs.slice(1).flatMap((earlier, at) => runs[at]?.changedSince(earlier) ?? []);

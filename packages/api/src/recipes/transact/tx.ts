@@ -160,7 +160,7 @@ export class Tx {
     checkLifetime(settings);
     const typed = Value.partsOf(target);
     const value = typed === undefined ? Promise.resolve(checks.bytes('value', given)) : this.#encode(typed, given);
-    // A schema's refusal fails the commit, which awaits the value only later.
+    // Avoid an unhandled rejection: a validation error fails the commit, which awaits the value only later.
     value.catch(() => {});
     const key = typed?.key ?? checks.key('key', target);
     this.#writes.write({ key, value, settings });
