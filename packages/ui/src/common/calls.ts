@@ -1,4 +1,4 @@
-/** Makes calls to the member that served the page. The page asks no other address. */
+/** Makes calls to the member that served the page. The page contacts no other host. */
 import { type Signal, signal } from '@preact/signals';
 import type { ProtocolCalls } from '../protocol/calls.js';
 import { heard, lost } from './connection.js';
@@ -14,10 +14,10 @@ export type PageRequestOf<Name extends keyof ProtocolCalls> = ProtocolCalls[Name
 export type PageResponseOf<Name extends CallName> = ProtocolCalls[Name]['response'];
 export type MessageOf<Name extends StreamName> = ProtocolCalls[Name]['message'];
 
-/** Milliseconds after which a call is given up. The server's own deadlines are shorter. */
+/** Milliseconds after which a call times out. The server's own deadlines are shorter. */
 const TIMEOUT_MS = 60_000;
 
-/** The token of the login. It is no cookie, because browsers send cookies to every port of a host. */
+/** The login token. It is not a cookie, because browsers send cookies to every port of a host. */
 export const token: Signal<string | undefined> = remembered<string | undefined>('token', undefined, 'sessionStorage');
 export const needsLogin: Signal<boolean> = signal(false);
 

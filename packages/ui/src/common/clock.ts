@@ -6,5 +6,5 @@ setInterval(() => {
   if (!document.hidden) tick.value = Date.now();
 }, 1000);
 
-/** Milliseconds since 1970, renewed every second. A component that reads it is drawn again every second. */
+/** Milliseconds since 1970, updated every second. A component that reads it re-renders every second. */
 export const now: ReadonlySignal<number> = tick;

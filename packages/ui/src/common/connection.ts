@@ -10,7 +10,7 @@ let lastHeardAt = Date.now();
 
 export const connection: ReadonlySignal<ConnectionState> = state;
 
-/** Makes everything that waits for a new attempt, or for its next poll, go on at once. */
+/** Wakes all pending retries and polls at once. */
 export function resume(): void {
   resumed.dispatchEvent(new Event('resume'));
 }

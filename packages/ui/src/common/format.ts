@@ -22,7 +22,7 @@ export function formatSize(bytes: number): string {
   return withUnit(value, SIZE_UNITS[unit] ?? '');
 }
 
-/** Returns a span in whole units, such as "40 s", "5 min" or "3 h". */
+/** Returns a duration in whole units, such as "40 s", "5 min" or "3 h". */
 export function formatAge(ms: number): string {
   const seconds = Math.max(0, ms / 1000);
   if (seconds < 60) return withUnit(Math.floor(seconds), 's');
@@ -31,7 +31,7 @@ export function formatAge(ms: number): string {
   return withUnit(Math.floor(seconds / 86_400), 'days');
 }
 
-/** Returns a measured span, such as "0.4 ms", "2.5 s" or "3 h". */
+/** Returns a measured duration, such as "0.4 ms", "2.5 s" or "3 h". */
 export function formatDuration(ms: number): string {
   if (ms > 0 && ms < 0.05) return '<0.1\u00a0ms';
   if (Math.round(ms) < 1000) return withUnit(ms, 'ms');
@@ -44,7 +44,7 @@ const SETTING_UNITS = [
   ['s', 1000],
 ] as const;
 
-/** Returns a configured span without rounding it, such as "90 s" or "24 h". */
+/** Returns a configured duration without rounding it, such as "90 s" or "24 h". */
 export function formatSetting(ms: number): string {
   const [unit, unitMs] = SETTING_UNITS.find(([, one]) => ms % one === 0) ?? ['ms', 1];
   return `${formatNumber(ms / unitMs)}\u00a0${unit}`;

@@ -1,4 +1,4 @@
-/** The page's end of its one stream: what the serving member says about the cluster each second. */
+/** Receives the event stream in which the serving member reports the cluster's state every second. */
 import { batch, computed, type ReadonlySignal, signal } from '@preact/signals';
 import { useEffect } from 'preact/hooks';
 import type { ClusterEvent, Health, Overview, StreamMessage } from '../protocol/cluster.js';
@@ -9,7 +9,7 @@ import { useStream } from './stream.js';
 export const KEPT_MS = 600_000;
 const EVENTS_MAX = 200;
 
-/** An overview with the time of its arrival, from which its ages count back. */
+/** An overview with its arrival time. The overview's `agoMs` fields are relative to that time. */
 export interface TimedOverview {
   readonly atMs: number;
   readonly overview: Overview;
@@ -25,16 +25,16 @@ const listed = signal<StreamMessage['watchers']>(undefined);
 const slow = signal<StreamMessage['slowRequests']>(undefined);
 const failure = signal<unknown>(undefined);
 
-/** The oldest first. */
+/** The recent overviews, oldest first. */
 export const samples: ReadonlySignal<readonly TimedOverview[]> = kept;
 export const overview: ReadonlySignal<Overview | undefined> = computed(() => kept.value.at(-1)?.overview);
 /** The revision of the serving member's store, or 0 before the first overview. */
 export const revision: ReadonlySignal<number> = computed(() => overview.value?.revision ?? 0);
-/** The newest first. */
+/** The recent cluster events, newest first. */
 export const events: ReadonlySignal<readonly DatedEvent[]> = keptEvents;
-/** Set while the page Watchers is open. */
+/** The cluster's watchers. Set only while the Watchers page is open. */
 export const watchers: ReadonlySignal<StreamMessage['watchers']> = listed;
-/** Set while the page Slow requests is open. */
+/** The latest slow requests. Set only while the Slow requests page is open. */
 export const slowRequests: ReadonlySignal<StreamMessage['slowRequests']> = slow;
 /** The reason why the stream is down, if it is. */
 export const streamError: ReadonlySignal<unknown> = failure;
@@ -67,7 +67,7 @@ function receive(message: StreamMessage): void {
   });
 }
 
-/** Keeps the stream open. Only the frame calls this. */
+/** Keeps the stream open. Only the app shell (frame/app.tsx) calls this. */
 export function useOverviewStream(): void {
   const { page } = route.value;
   // A member of an earlier release, which `quorate ui` may relay to, refuses a field that it does not know.
@@ -76,7 +76,7 @@ export function useOverviewStream(): void {
   useEffect(() => {
     failure.value = error;
   }, [error]);
-  // The next user of this tab may have other permissions.
+  // Clear the data on unmount: the next user of this tab may have other permissions.
   useEffect(
     () => () => {
       kept.value = [];

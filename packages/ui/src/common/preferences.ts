@@ -13,7 +13,7 @@ export function remembered<T>(
     const stored = window[storage].getItem(key);
     if (stored !== null) value.value = JSON.parse(stored) as T;
   } catch {
-    // The initial value stays.
+    // Storage is unavailable or corrupt: keep the initial value.
   }
   let saved = value.peek();
   value.subscribe((next) => {
@@ -23,7 +23,7 @@ export function remembered<T>(
       if (next === undefined) window[storage].removeItem(key);
       else window[storage].setItem(key, JSON.stringify(next));
     } catch {
-      // The value stays in memory.
+      // Storage is unavailable or full: keep the value in memory only.
     }
   });
   return value;

@@ -4,7 +4,7 @@ import { type CallName, call, isPassing, type PageRequestOf, type PageResponseOf
 import { pause } from './connection.js';
 
 export interface Resource<T> {
-  /** The last result. It outlasts a failure that may pass, but not a refusal. */
+  /** The last result. It is kept after a transient failure, and cleared after any other. */
   readonly data: T | undefined;
   /** The failure of the last attempt. */
   readonly error: unknown;
@@ -19,12 +19,14 @@ export interface Resource<T> {
 export interface ResourceOptions {
   /** Milliseconds between a result and the next request. Default: load once, and again after the tab was hidden or disconnected. */
   readonly everyMs?: number | undefined;
-  /** Whether the result for the previous arguments stays until the new one arrives, as it should under a slider. */
+  /** Whether to keep the previous arguments' result until the new one arrives, which avoids flicker while a slider is dragged. */
   readonly keepsPrevious?: boolean | undefined;
 }
 
 const RETRY_MS = 3000;
-/** A poll rests this many times as long as its call took, so that a costly page keeps a member busy for only a small share of the time. */
+/**
+ * Polling pauses this many times as long as its call took, so that a costly page keeps a member busy for only a small share of the time.
+ */
 const REST_FACTOR = 10;
 const REST_MAX_MS = 15_000;
 

@@ -1,5 +1,5 @@
 /**
- * Keeps the state of the page in its address, as in `#/keys?prefix=config/`, so that every view has a link.
+ * Keeps the state of the page in its URL, as in `#/keys?prefix=config/`, so that every view has a link.
  *
  * The state follows the `#`, so the page works under any base path, and keys stay out of the logs of proxies.
  */
@@ -11,7 +11,7 @@ export interface Route {
   readonly params: Readonly<Record<string, string | undefined>>;
 }
 
-/** Parameters of an address. Those that are undefined are left out. */
+/** Query parameters of a URL. Those that are undefined are left out. */
 export type Params = Readonly<Record<string, string | number | undefined>>;
 
 function parse(hash: string): Route {

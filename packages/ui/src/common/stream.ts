@@ -3,7 +3,7 @@ import { useEffect, useRef, useState } from 'preact/hooks';
 import { errorOf, isPassing, type MessageOf, type PageRequestOf, post, type StreamName, unreachable } from './calls.js';
 import { heard, pause } from './connection.js';
 
-/** Milliseconds without a byte after which the member counts as unreachable. A paused process leaves its connections open. */
+/** Milliseconds without data after which the member counts as unreachable. A paused process leaves its connections open. */
 const SILENCE_MS = 10_000;
 const RETRY_FIRST_MS = 250;
 const RETRY_MAX_MS = 4000;

@@ -1,6 +1,6 @@
 /**
  * Turns keys and values into text that cannot mislead. Two different keys must not look the same, and no key may hide or reorder the text
- * around it. So characters without a shape of their own, and bytes that are not UTF-8, become escapes, which the page draws as marks.
+ * around it. So invisible characters, and bytes that are not UTF-8, become escapes, which the page highlights.
  */
 
 /** Text, or bytes as the server sends them. */
@@ -50,7 +50,7 @@ export function piecesOf(shown: Shown): TextPiece[] {
     .filter((piece) => piece.text !== '');
 }
 
-/** Returns the same as one string, for titles, labels and messages. */
+/** Returns the escaped text as one string, for titles, labels and messages. */
 export function visibleText(shown: Shown): string {
   return piecesOf(shown)
     .map(({ text }) => text)

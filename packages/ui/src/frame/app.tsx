@@ -1,4 +1,4 @@
-/** The whole page: the login, or the sidebar and the top bar around the page that the address names. */
+/** The app shell: the login form, or the sidebar and the top bar around the page that the URL selects. */
 import type { ComponentType, VNode } from 'preact';
 import { useEffect, useErrorBoundary, useLayoutEffect } from 'preact/hooks';
 import { needsLogin } from '../common/calls.js';
@@ -33,7 +33,7 @@ function OpenPage({ entry }: { readonly entry: PageEntry }): VNode {
   const [crash] = useErrorBoundary(reportError) as [unknown, unknown];
   const Content = loaded.get(entry);
   if (Content && !crash) return <Content />;
-  // Only a new load helps: a browser remembers a module that failed, and an upgraded member has other files.
+  // Only a page reload helps: a browser caches a failed module import, and an upgraded member has other files.
   const error =
     crash ?? (code.error && new Error("This page's code did not arrive. The member may be down, or was upgraded."));
   return (

@@ -1,4 +1,4 @@
-/** Finds what the palette offers for a text. */
+/** Finds the command palette's entries for the typed text. */
 import { call } from '../common/calls.js';
 import { theme, timeStyle } from '../common/preferences.js';
 import { go, route } from '../common/route.js';
@@ -20,7 +20,7 @@ export interface PaletteCommand {
   readonly run: () => unknown;
 }
 
-/** The main buttons of the open page and panel, in their own words. */
+/** Returns a command for each main button of the open page and panel, titled with the button's label. */
 function buttons(): PaletteCommand[] {
   const found = document.querySelectorAll<HTMLElement>(
     'main :is(.page-actions, .panel-foot, .past-strip, .selection) .button:not([aria-disabled])',

@@ -1,4 +1,4 @@
-/** The form that takes the page's place while the cluster wants to know who is asking. */
+/** The login form, which replaces the page while authentication is required. */
 import type { VNode } from 'preact';
 import { useLayoutEffect, useRef, useState } from 'preact/hooks';
 import { messageOf } from '../common/calls.js';

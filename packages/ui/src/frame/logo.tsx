@@ -1,4 +1,4 @@
-/** Quorate's mark: three members, two of which are a quorum. */
+/** Quorate's logo: three members, two of which are a quorum. */
 import type { VNode } from 'preact';
 
 export function Logo(): VNode {

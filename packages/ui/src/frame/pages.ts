@@ -4,7 +4,7 @@ import { session } from '../common/session.js';
 import type { IconName } from '../kit/index.js';
 
 export interface PageEntry {
-  /** The page's name in the address. */
+  /** The page's name in the URL. */
   readonly name: string;
   readonly title: string;
   /** The heading above the page in the sidebar. */

@@ -1,4 +1,4 @@
-/** Offers sample data where the server does, as `quorate dev` does. */
+/** Offers to add sample data if the server supports that, as `quorate dev` does. */
 import type { VNode } from 'preact';
 import { call } from '../common/calls.js';
 import { resume } from '../common/connection.js';

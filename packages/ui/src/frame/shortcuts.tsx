@@ -1,4 +1,4 @@
-/** The keys that work on every page, and the dialog that lists them. */
+/** The keyboard shortcuts that work on every page, and the dialog that lists them. */
 import type { VNode } from 'preact';
 import { go } from '../common/route.js';
 import { Dialog } from '../kit/index.js';
@@ -15,7 +15,7 @@ function focus(selector: string): boolean {
   return element !== null;
 }
 
-/** Carries out a key that was pressed outside a field, and returns whether it has a meaning. */
+/** Handles a key that was pressed outside an input field. Returns whether the key is a shortcut. */
 function run(key: string, isAfterG: boolean, target: Element): boolean {
   const page = isAfterG ? pages().find(({ letter }) => letter === key) : undefined;
   if (page) go(page.name);

@@ -1,4 +1,4 @@
-/** The bar above every page: where the user is, the way to the palette, and the state of the connection. */
+/** The bar above every page: breadcrumbs, the command palette's button, and the connection status. */
 import { computed } from '@preact/signals';
 import { Fragment, type VNode } from 'preact';
 import { now } from '../common/clock.js';

@@ -58,7 +58,9 @@ export function Button(props: ButtonProps): VNode {
   );
 }
 
-/** Copies text to the clipboard. Browsers offer the clipboard's API only over HTTPS and on loopback, so there is a second way. */
+/**
+ * Copies text to the clipboard. Browsers offer the clipboard's API only over HTTPS and on loopback, so this falls back to execCommand().
+ */
 export async function copyText(text: string): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text);
   const write = (event: ClipboardEvent): void => {

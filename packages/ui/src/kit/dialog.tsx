@@ -22,7 +22,7 @@ export function Modal(props: {
     dialog?.showModal();
     return () => dialog?.close();
   }, []);
-  // The browser may close the dialog in spite of preventDefault(), so the owner always hears of it.
+  // The browser may close the dialog in spite of preventDefault(), so always call onClose().
   const cancel = (event: Event): void => {
     if (event.target !== element.current) return;
     event.preventDefault();
@@ -128,7 +128,7 @@ export function confirm(question: Question): Promise<boolean> {
   });
 }
 
-/** Answers an open question with no. */
+/** Cancels the open confirmation dialog, if there is one. */
 export function dismissQuestion(): void {
   asked.peek()?.answer(false);
   asked.value = undefined;

@@ -35,7 +35,7 @@ export function SearchInput(props: {
   readonly label: string;
   readonly value: string;
   readonly onInput: (value: string) => void;
-  /** True if the key `/` leads to an earlier field of the page. */
+  /** True if the `/` shortcut focuses an earlier search field of the page instead. */
   readonly isSecond?: boolean;
 }): VNode {
   const { label, value, onInput, isSecond } = props;

@@ -12,19 +12,19 @@ export interface Crumb {
   readonly href?: string;
 }
 
-/** The steps that the top bar shows after the page's name. */
+/** The breadcrumbs that the top bar shows after the page's name. */
 export const crumbs: Signal<readonly Crumb[]> = signal([]);
 
 export interface PageProps {
   readonly title: ComponentChildren;
-  /** One quiet line beside the title, such as counts. */
+  /** A muted line of text beside the title, such as counts. */
   readonly summary?: ComponentChildren;
   /** The page's buttons. The palette offers them too. */
   readonly actions?: ComponentChildren;
   readonly path?: readonly Crumb[] | undefined;
   /** A `Panel`, while a row is open. */
   readonly panel?: ComponentChildren;
-  /** The text and buttons of the strip that marks a view of an old revision. The strip's colour frames the whole page. */
+  /** The text and buttons of the banner that marks a view of an old revision. The banner's colour frames the whole page. */
   readonly past?: ComponentChildren;
   readonly children?: ComponentChildren;
 }
@@ -186,7 +186,7 @@ export interface Figure {
   readonly tone?: Tone | undefined;
 }
 
-/** A strip of main figures. */
+/** A row of key statistics. */
 export function Figures({ figures }: { readonly figures: readonly Figure[] }): VNode {
   return (
     <dl class="figures">

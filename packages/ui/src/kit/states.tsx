@@ -34,7 +34,7 @@ function State(
   );
 }
 
-/** Nothing exists yet. The samples show how a program makes the first one. */
+/** The empty state of a list that has no items yet. The code samples show how to create the first one. */
 export function NothingYet(
   props: StateProps & { readonly icon: IconName; readonly samples?: Samples | undefined },
 ): VNode {
@@ -49,7 +49,7 @@ export function NothingFound({
   return <State icon="search" actions={onClear && <Button onClick={onClear}>Clear search</Button>} {...props} />;
 }
 
-/** An empty list is good news, as with failed jobs. */
+/** The empty state of a list that should be empty, such as failed jobs. */
 export function AllDone(props: StateProps): VNode {
   return <State icon="check" tone="ok" {...props} />;
 }
@@ -119,7 +119,7 @@ export function Loaded<T>({
 }): VNode {
   const { data, error, loadedAt, reload } = resource;
   if (data === undefined) return error === undefined ? <Loading /> : <ErrorState error={error} onRetry={reload} />;
-  // The frame reports a lost connection once for the whole page.
+  // The app shell reports a lost connection once for the whole page.
   const isStale = error !== undefined && connection.value.isUp;
   return (
     <>

@@ -12,7 +12,7 @@ export interface Column<Row> {
   readonly width?: number;
   /** `number` aligns right. `actions` also hides the title. */
   readonly kind?: 'number' | 'actions';
-  /** A column that a narrow table leaves out: `wide` needs 900 pixels, and `medium` 600. */
+  /** The table width below which this column is hidden: 900 pixels for `wide`, and 600 for `medium`. */
   readonly needs?: 'medium' | 'wide';
   /** The column's name in `sort`, if the table can be sorted by it. */
   readonly sortName?: string;
@@ -199,7 +199,7 @@ export function Table<Row>(table: TableProps<Row>): VNode {
   );
 }
 
-/** The button behind which new rows wait, so that nothing moves under the pointer. */
+/** The "N new" button. New rows stay hidden until it is clicked, so that nothing moves under the pointer. */
 export function NewRows({ count, onShow }: { readonly count: number; readonly onShow: () => unknown }): VNode | null {
   if (count === 0) return null;
   return (

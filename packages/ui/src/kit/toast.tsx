@@ -17,7 +17,7 @@ interface Toast extends Options {
 
 const SHOWN_MAX = 3;
 const SHOWN_MS = 5000;
-/** How long a message stays that the user may want to act on. */
+/** Display time in milliseconds of a toast with an error or an Undo button. */
 const SHOWN_LONG_MS = 30_000;
 
 const toasts = signal<readonly Toast[]>([]);

@@ -8,7 +8,7 @@ import { piecesOf, type Shown, type TextPiece } from '../common/text.js';
 
 /** Number of characters at the end of a long key that stay visible. */
 const TAIL = 10;
-/** The most characters of one key that are drawn. A key may have a megabyte, and a table has hundreds of rows. */
+/** Maximum number of a key's characters that are rendered. A key may have a megabyte, and a table has hundreds of rows. */
 const DRAWN_MAX = 400;
 const WRAPPED_MAX = 4000;
 

@@ -17,7 +17,7 @@ export interface Histogram {
  * - `answering`: its report is current;
  * - `asked`: it is connected, and its first report is on the way;
  * - `older`: it is connected, and its release gives no reports;
- * - `silent`: it is connected, but does not answer;
+ * - `silent`: it is connected, but does not respond;
  * - `unreachable`: there is no connection to it.
  */
 export type Contact = 'answering' | 'asked' | 'older' | 'silent' | 'unreachable';
@@ -74,9 +74,9 @@ export interface MemberView {
   readonly lastSeenAgoMs: number | undefined;
   /** The protocol version of the connection to the member. */
   readonly protocolVersion: number | undefined;
-  /** Number of committed entries that the member has not applied, or has not stored if only the leader can tell. */
+  /** Number of committed entries that the member has not applied, or has not stored if only the leader's view of it is known. */
   readonly lag: number | undefined;
-  /** Set while the member is answering. */
+  /** The member's own statistics. Set only while `contact` is `answering`. */
   readonly figures: MemberFigures | undefined;
 }
 
@@ -98,7 +98,7 @@ export interface Problem {
 
 export interface Health {
   readonly level: 'ok' | 'warn' | 'bad';
-  /** `refusing` means that there is a leader, but an alarm or a second cluster keeps requests out. */
+  /** `refusing` means that there is a leader, but an alarm or a split brain blocks requests. */
   readonly state: 'healthy' | 'degraded' | 'refusing' | 'electing' | 'no-quorum';
   readonly voters: number;
   readonly quorum: number;
@@ -121,14 +121,14 @@ export interface Overview {
   readonly problems: readonly Problem[];
   readonly leaderId: string | undefined;
   readonly members: readonly MemberView[];
-  /** The leaders that the answering members remember, the oldest first. */
+  /** The leaders that the responding members remember, the oldest first. */
   readonly leaderships: readonly Leadership[];
   /** Undefined before the first comparison of the members. */
   readonly check?: CheckView | undefined;
 }
 
 export interface ClusterEvent {
-  /** A text that no other event has. */
+  /** The event's unique id. */
   readonly key: string;
   readonly agoMs: number;
   readonly text: string;
@@ -141,9 +141,9 @@ export interface WatcherView {
   /** The watched keys: one key, a prefix, all keys, every key from `key` on, or the keys before `rangeEnd`. */
   readonly range: 'key' | 'prefix' | 'all' | 'from' | 'between';
   readonly rangeEnd: JsonBytes | undefined;
-  /** Whether long keys were cut. */
+  /** Whether long keys were truncated. */
   readonly isCut: boolean;
-  /** Number of the store's revisions that the watcher has yet to pass. */
+  /** The watcher's lag, in revisions of the store. */
   readonly behind: number;
   /** Whether the member waits for the client to read. */
   readonly isPaused: boolean;

@@ -1,7 +1,8 @@
 /**
- * The calls of Keys and History. Every list, count and cursor has only the keys that the visitor may read.
+ * The calls of the Keys and History pages. Every list, count and cursor has only the keys that the caller may read.
  *
- * A call does a bounded amount of work. If it has not reached the end, it returns `next`, which the next call passes as `from` or `through`.
+ * A call does a bounded amount of work. If it has not reached the end, it returns `next`, which the next call passes as `from` or
+ * `through`.
  */
 import type { BytesArgument, JsonBytes } from './common.js';
 
@@ -11,7 +12,7 @@ export interface ReadableRevisions {
   readonly latest: number;
 }
 
-/** A value's figures, and its first bytes. */
+/** A value's metadata, and its first bytes. */
 export interface ValueSummary {
   readonly bytes: number;
   readonly modRevision: number;
@@ -22,13 +23,13 @@ export interface ValueSummary {
 
 export interface KeyRow extends ValueSummary {
   readonly key: JsonBytes;
-  /** Date of the last change, if the member knows it. */
+  /** Wall-clock time of the last change, if the member knows it. */
   readonly dateMs?: number | undefined;
 }
 
 export interface FolderRow {
   readonly prefix: JsonBytes;
-  /** Missing at a past revision. */
+  /** Number of keys in the folder. Missing at a past revision. */
   readonly keys?: number | undefined;
 }
 
@@ -82,7 +83,7 @@ export interface Difference {
 export type Scope = { readonly prefix: BytesArgument } | { readonly keys: readonly BytesArgument[] };
 
 export type RestoreRequest = Scope & {
-  /** The revision whose state is put back. */
+  /** The revision to restore. */
   readonly revision: number;
   /** Whether a key that had a lease, and has none now, comes back without a lease. Default: such a key is left as it is. */
   readonly dropsLeases?: boolean | undefined;
@@ -94,7 +95,7 @@ export interface RestorePreview extends ReadableRevisions {
   readonly counts: Readonly<Record<ChangeKind, number>>;
   /** Number of keys that had a lease, and have none now. They are in `counts` only with `dropsLeases`. */
   readonly leaseGone: number;
-  /** Number of keys that have a lease now, or are records of the recipes. They are in no other field. */
+  /** Number of keys that the restore skips, because they have a lease now or are a recipe's records. No other field includes them. */
   readonly leftAlone: number;
   /** Number of transactions that the restore takes. */
   readonly steps: number;
@@ -165,7 +166,7 @@ export type KeysCalls = {
     };
     response: ReadableRevisions & { readonly changes: readonly Change[]; readonly next?: number | undefined };
   };
-  /** Finds the date of a revision, or the revision of a date. */
+  /** Finds the wall-clock time of a revision, or the revision of a wall-clock time. */
   'keys/moment': {
     request: AtRevision & { readonly dateMs?: number | undefined };
     response: ReadableRevisions & { readonly revision: number; readonly dateMs?: number | undefined };

@@ -1,4 +1,4 @@
-/** The contents of the pages Backups, Checks and Slow requests. A date is in milliseconds since 1970, by a member's clock. */
+/** The contents of the pages Backups, Checks and Slow requests. Times are in milliseconds since 1970, by a member's clock. */
 
 /** One member's view of the continuous backup. Its counters begin at the member's start. */
 export interface BackupView {
@@ -9,9 +9,9 @@ export interface BackupView {
   readonly pendingMs: number;
   readonly lastUploadMs?: number | undefined;
   readonly lastFullMs?: number | undefined;
-  /** The earliest date that can be restored. */
+  /** The earliest time that can be restored. */
   readonly earliestMs?: number | undefined;
-  /** Date of the last good rehearsal. */
+  /** Time of the last successful test restore (`quorate backup verify`). */
   readonly verifiedMs?: number | undefined;
   readonly uploadedBytes: number;
   readonly errors: number;
@@ -25,7 +25,7 @@ export interface CheckView {
   readonly result: CheckResult;
   readonly revision: number;
   readonly dateMs: number;
-  /** Date of the latest comparison that found all members equal. */
+  /** Time of the latest comparison that found all members equal. */
   readonly equalDateMs: number | undefined;
   /** The members at the time of the comparison. A repair gives a member a new id. */
   readonly members: readonly {
@@ -42,14 +42,14 @@ export interface FilesView {
   /** Number of damaged files that are not replaced yet. */
   readonly damaged: number;
   readonly repairs: number;
-  /** Date of the last repair, or 0. */
+  /** Time of the last repair, or 0. */
   readonly repairedAtMs: number;
 }
 
 export type Phase = 'wait' | 'disk' | 'replication' | 'apply' | 'response';
 
 export interface SlowRequestView {
-  /** A text that stays the same for as long as the request is listed. */
+  /** An id that is stable for as long as the request is listed. */
   readonly id: string;
   readonly memberId: string;
   readonly agoMs: number;

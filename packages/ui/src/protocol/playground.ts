@@ -21,7 +21,7 @@ export interface PlaygroundMember {
   readonly address: string;
   readonly role?: 'follower' | 'pre-candidate' | 'candidate' | 'leader' | 'learner' | 'removed';
   readonly term: number;
-  /** Name of the member that this member takes for the leader. */
+  /** Name of the member that this member believes to be the leader. */
   readonly leader?: string;
   /** Milliseconds since a leader's message reached this member. */
   readonly silentMs: number;
@@ -43,9 +43,9 @@ export interface PlaygroundEvent {
   readonly id: number;
   /** Milliseconds since 1970. */
   readonly atMs: number;
-  /** `action` marks the person's own clicks. */
+  /** `action` marks the user's own clicks. */
   readonly tone: PlaygroundTone | 'action';
-  /** The fact, as one sentence. */
+  /** The event's description, as one sentence. */
   readonly text: string;
   /** The reason or the consequence; may be empty. */
   readonly why: string;

@@ -11,12 +11,12 @@ export interface PageSession {
   /** A member's URL for code samples. Set only if the page's own origin is not such a URL. */
   readonly endpoint?: string;
   readonly isAuthEnabled: boolean;
-  /** True if all other calls fail until the visitor has logged in. */
+  /** True if all other calls fail until the caller has logged in. */
   readonly isLoginNeeded: boolean;
   readonly user?: string;
   /** The source of the identity. `host` is the program that serves the page. Only a `password` login has a logout. */
   readonly loginBy?: 'password' | 'certificate' | 'host';
-  /** True if the visitor has every permission, as everybody has while authentication is disabled. */
+  /** True if the caller has every permission, as everybody has while authentication is disabled. */
   readonly isRoot: boolean;
   readonly isReadOnly: boolean;
   /** A sentence that says why the page is read-only. */

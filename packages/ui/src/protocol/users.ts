@@ -45,7 +45,7 @@ export type UsersCalls = {
   user: { request: { name: BytesArgument }; response: User };
   roles: { request: NamesRequest; response: Paged<Role> };
   role: { request: { name: BytesArgument }; response: Role };
-  /** Judges a request as if authentication were enabled. `administer` needs no key. */
+  /** Checks a user's permission for a request, as if authentication were enabled. `administer` needs no key. */
   'user/may': {
     request: { user: BytesArgument; action: Action; key: BytesArgument; isPrefix: boolean };
     response: AccessVerdict;

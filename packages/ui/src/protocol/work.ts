@@ -13,7 +13,7 @@ export interface Paged<Row> {
   readonly rows: readonly Row[];
   /** The `after` of the next page; absent on the last page. */
   readonly next?: string | undefined;
-  /** Number of rows on all pages, if that is cheap to tell. */
+  /** Number of rows on all pages, if that is cheap to count. */
   readonly total?: number | undefined;
 }
 
@@ -30,7 +30,7 @@ export interface QueueRow extends Readonly<Record<OpenState, number>> {
   readonly ready: number;
   /** The wait of the oldest ready job. `isExact` is false in a large queue, which may have an older one. */
   readonly oldest?: { readonly waitedMs: number; readonly isExact: boolean } | undefined;
-  /** What is wrong with a stored record of the queue. */
+  /** Description of an invalid stored record of the queue. */
   readonly problem?: string | undefined;
 }
 
@@ -45,7 +45,7 @@ export interface Worker {
 
 /** A job's value or result. */
 export interface JobText {
-  /** A list has only the beginning. */
+  /** The JSON text. It is truncated in a list of jobs. */
   readonly json: string;
   /** Size of the whole JSON. */
   readonly bytes: number;
@@ -71,7 +71,7 @@ export interface JobGroup {
   readonly name: string;
   /** Number of running, waiting and delayed jobs. */
   readonly jobs: number;
-  /** The job for which the others wait. Absent while no such job is known, as between two turns. */
+  /** The job for which the others wait. Absent while no such job is known, as between one job's end and the next one's start. */
   readonly first?: Pick<Job, 'id' | 'state' | 'error' | 'dueAt'> | undefined;
 }
 
@@ -111,7 +111,7 @@ export interface Schedule {
   /** Newest first. */
   readonly runs: readonly Run[];
   readonly processes: readonly { readonly process: string; readonly startedAt: number; readonly pattern: string }[];
-  /** What is wrong with a stored record of the schedule. */
+  /** Description of an invalid stored record of the schedule. */
   readonly problem?: string;
 }
 
@@ -124,7 +124,7 @@ export interface LeaseTimes {
   readonly user?: string | undefined;
 }
 
-/** A key in the line of a lock. */
+/** A holder or waiter in a lock's wait queue. */
 export interface LockWaiter {
   /** Name of the process or candidate. etcd's clients leave none in a lock. */
   readonly process?: JsonBytes | undefined;
@@ -140,7 +140,7 @@ export interface Lock {
   readonly count: number;
   /** Number of holders and waiters. */
   readonly length: number;
-  /** The first places in line. */
+  /** The first entries of the wait queue, holders first. */
   readonly places: readonly LockWaiter[];
 }
 
@@ -172,8 +172,7 @@ export interface WorkProblems {
 export type WorkCalls = {
   'work/problems': { request: Nothing; response: WorkProblems };
   queues: { request: NamesRequest; response: Paged<QueueRow> };
-  /** The counts are of `revision` or later. */
-  /** `usedUp` is a worker's rate limit that lets no job start now. */
+  /** The counts are as of `revision` or later. `usedUp` is a worker's rate limit that lets no job start now. */
   queue: {
     request: { name: string };
     response: { queue: QueueRow; workers: readonly Worker[]; usedUp?: Worker['rateLimit']; revision: number };
@@ -196,7 +195,7 @@ export type WorkCalls = {
     };
     response: { changed: number; next?: string | undefined };
   };
-  /** Removes some of a group's jobs in one state, and is repeated in the same way. */
+  /** Removes some of a group's jobs in one state, and is repeated for as long as it returns a `next`. */
   'jobs/remove-group': {
     request: { queue: string; state: JobState; group: string; seenRevision: number; after?: string | undefined };
     response: { changed: number; next?: string | undefined };

@@ -1,4 +1,4 @@
-/** Backups: how current the continuous backup is, what it can restore, and whether a restore has been rehearsed. */
+/** Backups: how current the continuous backup is, what it can restore, and whether a restore has been tested. */
 import type { ComponentChildren, VNode } from 'preact';
 import { formatAge, formatNumber, formatSize, formatTime } from '../../common/format.js';
 import {
@@ -21,7 +21,7 @@ import type { BackupView } from '../../protocol/operations.js';
 import { MemberName, MemberState, Unknown, WithOverview } from './parts.js';
 import { Problems } from './problems.js';
 
-/** Writes wait for the next upload all the time. A shorter wait is therefore not shown. */
+/** Minimum upload lag that is shown, in milliseconds. A shorter lag is normal between uploads. */
 const PENDING_SHOWN_MS = 3000;
 
 const STATES: Readonly<Record<BackupView['state'], readonly [Tone, string]>> = {
@@ -93,7 +93,7 @@ function stateOf({ figures }: MemberView): ComponentChildren {
 }
 
 function Commands({ backup: { lastUploadMs } }: { readonly backup: BackupView }): VNode {
-  // The example is rounded to the minute, so that it stands still while somebody selects it.
+  // The example is rounded to the minute, so that it does not change while somebody selects it.
   const moment = formatTime(lastUploadMs ?? Date.now(), 'utc').replace(/ (\d\d:\d\d).*/, 'T$1:00Z');
   const samples = {
     Rehearse: 'quorate backup verify',

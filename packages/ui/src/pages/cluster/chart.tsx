@@ -24,14 +24,14 @@ export interface ChartProps {
   /** The main series, and a second one in grey. */
   readonly series: readonly [Series, Series];
   readonly format: (value: number) => string;
-  /** The lowest top of the axis, and the base of its steps. */
+  /** The y-axis ends at a multiple of this value, and at least at this value. */
   readonly unit: number;
   readonly note?: ComponentChildren;
   /** The text that replaces a chart without values. */
   readonly empty: string;
 }
 
-/** Returns the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two. */
+/** Returns the y-axis maximum: the first of 1, 2, 4, 6, 10, 20 … units that no value exceeds. Bytes go in powers of two. */
 function topOf({ series, unit }: ChartProps): number {
   const max = Math.max(0, ...series.flatMap(({ values }) => values.map((value) => value ?? 0)));
   const units = Math.max(1, max / unit);

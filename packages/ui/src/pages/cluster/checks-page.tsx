@@ -1,4 +1,4 @@
-/** Checks: whether all members have the same data and sound files, and which have been repaired. */
+/** The Checks page: whether all members have the same data and intact files, and which have been repaired. */
 import type { ComponentChildren, VNode } from 'preact';
 import { formatCount, formatNumber } from '../../common/format.js';
 import {

@@ -6,9 +6,9 @@ import type { Leadership, Overview } from '../../protocol/cluster.js';
 import { nameOf } from './sentence.js';
 
 const [MINUTE, HOUR, DAY] = [60_000, 3_600_000, 86_400_000];
-/** The lengths of the axis. It changes in steps, so that the bars move at a steady pace. */
+/** The possible lengths of the time axis. The length changes in steps, so that the bars move at a steady pace. */
 const SPANS = [MINUTE, 4 * MINUTE, 10 * MINUTE, 30 * MINUTE, 2 * HOUR, 6 * HOUR, DAY, 4 * DAY, 14 * DAY, 60 * DAY];
-/** The share of the axis from which a bar has room for its term. */
+/** Minimum width of a bar that is labelled with its term, as a fraction of the axis. */
 const LABELLED = 0.13;
 
 function describe(overview: Overview, { term, leaderId, fromAgoMs, toAgoMs }: Leadership): string {

@@ -1,4 +1,4 @@
-/** The changes that the page Members offers. Each says its cost first, and shows the leader's refusal if there is one. */
+/** The actions of the Members page. Each explains its impact first, and shows the error if the leader rejects it. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useEffect } from 'preact/hooks';
@@ -70,7 +70,7 @@ function ask(kind: Kind, { id }: MemberView): void {
   asked.value = { kind, id };
 }
 
-/** The button that gives a member the next higher role. The leader has none. */
+/** The button that promotes a learner, or makes a follower the leader. */
 export function RaiseButton({ overview, member, small }: Props & { readonly small?: boolean }): VNode | null {
   if (member.role === 'leader') return null;
   const isAway = member.isVoter && (member.contact === 'unreachable' || member.contact === 'silent');

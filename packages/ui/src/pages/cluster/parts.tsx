@@ -6,13 +6,13 @@ import { ErrorState, Icon, KeyText, Loading, Meter, Status, type Tone } from '..
 import type { MemberFigures, MemberView, Overview } from '../../protocol/cluster.js';
 import { lagMsOf } from './rates.js';
 
-/** Shows the latest overview. If the stream fails later, the frame says how old the overview is. */
+/** Shows the latest overview. If the stream fails later, the app shell shows how old the overview is. */
 export function WithOverview({ children }: { readonly children: (overview: Overview) => ComponentChildren }): VNode {
   const latest = overview.value;
   return latest === undefined ? <AwaitingStream /> : <>{children(latest)}</>;
 }
 
-/** Stands for something that the stream has not sent yet. */
+/** A placeholder for data that the stream has not sent yet. */
 export function AwaitingStream(): VNode {
   return streamError.value === undefined ? <Loading /> : <ErrorState error={streamError.value} />;
 }

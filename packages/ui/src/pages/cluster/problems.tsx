@@ -4,7 +4,7 @@ import { route } from '../../common/route.js';
 import { Icon } from '../../kit/index.js';
 import type { Overview, Problem } from '../../protocol/cluster.js';
 
-/** The remedies are those of `quorate status`, which begin in lower case, and have code between backticks. */
+/** Formats a message of `quorate status`: capitalizes it, and renders the text between backticks as code. */
 function prose(text: string, { members }: Overview): ComponentChildren {
   const isName = members.some(({ name }) => text.startsWith(`${name} `) || text.startsWith(`${name},`));
   const parts = (isName ? text : text.charAt(0).toUpperCase() + text.slice(1)).split('`');

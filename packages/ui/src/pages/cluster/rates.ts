@@ -1,16 +1,16 @@
 /**
  * Computes rates and percentiles from the members' counters and histograms. A value is null where it is not known: while the page was
- * hidden or disconnected, or while no request was timed. A member's counters are compared only within one of its runs.
+ * hidden or disconnected, or while no request was timed. A member's counters are compared only if it has not restarted in between.
  */
 import type { Histogram, MemberFigures, Overview } from '../../protocol/cluster.js';
 
 /** Number of seconds over which a point is computed. */
 export const WINDOW = 5;
-/** Milliseconds between two overviews from which the time between them counts as a gap. */
+/** Two overviews that are more than this many milliseconds apart leave a gap in the charts. */
 const GAP_MS = 4000;
 
 type HistogramName = 'writeSeconds' | 'readSeconds' | 'syncSeconds';
-/** One member's figures at the start and at the end of a window. */
+/** One member's statistics at the start and at the end of a window. */
 type Change = readonly [before: MemberFigures, after: MemberFigures];
 
 export interface Point {
@@ -76,7 +76,7 @@ export function durationsIn(window: readonly Overview[], name: HistogramName, me
   };
 }
 
-/** Returns the figures of the member that has applied the most. A member that catches up would show old writes as new ones. */
+/** Returns the statistics of the member that has applied the most. A member that catches up would show old writes as new ones. */
 export function foremost({ members }: Overview): MemberFigures | undefined {
   return members
     .flatMap(({ figures }) => figures ?? [])
@@ -111,7 +111,7 @@ export function pointOf(window: readonly Overview[]): Point {
   };
 }
 
-/** Returns for how long the oldest entry that a member lacks has been committed, at least. The page knows this only from its own samples. */
+/** Returns a member's lag in milliseconds: a lower bound, from the page's samples, on the age of its oldest missing committed entry. */
 export function lagMsOf(
   samples: readonly { readonly atMs: number; readonly overview: Overview }[],
   lag: number,

@@ -1,4 +1,4 @@
-/** Puts the cluster's health, and the cost of a change of members, into words. */
+/** Describes in a sentence the cluster's health, or the impact of a membership change. */
 import { formatAge, formatCount } from '../../common/format.js';
 import type { MemberView, Overview } from '../../protocol/cluster.js';
 
@@ -28,7 +28,7 @@ export function healthSentence(overview: Overview): string {
   return `${led}, and ${mayFail(reachable - quorum)}.`;
 }
 
-/** Says what the cluster can bear once `member` has left the voters or joined them. */
+/** Describes how many failures the cluster can tolerate once `member` has left the voters or joined them. */
 export function quorumAfter({ health }: Overview, member: MemberView, change: 1 | -1): string {
   const isUp = member.contact !== 'unreachable' && member.contact !== 'silent';
   const voters = health.voters + change;

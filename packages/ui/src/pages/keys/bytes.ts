@@ -27,12 +27,12 @@ export function ofRaw(raw: string): JsonBytes {
   return ofBytes(fromBase64(btoa(raw)));
 }
 
-/** Leaves out the text, which would double the size of a request. */
+/** Converts bytes to a request argument. Leaves out the text, which would double the request's size. */
 export function sent({ base64 }: JsonBytes): BytesArgument {
   return { base64 };
 }
 
-/** Reads a key from the address, where a binary key is in base64 under the name `NAME64`. */
+/** Reads a key from the URL, where a binary key is in base64 under the name `NAME64`. */
 export function param(name: string): JsonBytes | undefined {
   const { [name]: text, [`${name}64`]: base64 } = route.value.params;
   if (text !== undefined) return text === '' ? undefined : ofText(text);

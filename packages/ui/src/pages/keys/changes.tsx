@@ -1,4 +1,4 @@
-/** The changes that Keys makes. Each asks first, and offers to undo itself afterwards. */
+/** The Keys page's deletions and restores. Each asks for confirmation first, and offers an undo afterwards. */
 import { call } from '../../common/calls.js';
 import { formatCount } from '../../common/format.js';
 import { confirm, KeyText, toast } from '../../kit/index.js';
@@ -17,14 +17,14 @@ export interface RestoredKeys {
   readonly steps: number;
 }
 
-/** Number of restores that run. The page makes their steps, so closing the tab would end them halfway. */
+/** Number of restores in progress. The page sends their transactions one by one, so closing the tab would end them halfway. */
 let restoring = 0;
 
 addEventListener('beforeunload', (event) => {
   if (restoring > 0) event.preventDefault();
 });
 
-/** Makes the steps of a restore until it is complete or `stop` is aborted. An error says how far the restore has come. */
+/** Sends the transactions of a restore until it is complete or `stop` is aborted. An error says how far the restore has come. */
 export async function restore(
   request: Scope & { revision: number; seenRevision: number; dropsLeases?: boolean },
   onStep?: (restored: number) => void,
@@ -58,7 +58,7 @@ export async function restore(
   return total;
 }
 
-/** Reports a write, and offers to put the keys back as they were just before it. */
+/** Shows a toast for a write, with an Undo button that restores the keys to the revision before it. */
 export function done(text: string, scope: Scope, revision: number): void {
   wrote(revision);
   const undo = async (): Promise<void> => {

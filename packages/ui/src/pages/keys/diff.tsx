@@ -72,14 +72,14 @@ function part(text: string, keeps: 'start' | 'end'): string {
   return (text.length > PART_MAX ? cut : text).replaceAll(/[^\t ]+/g, visibleText);
 }
 
-/** Marks the part of a line that differs from its partner. */
+/** Highlights the part of a line that differs between its old and new version. */
 function marked({ text, partner }: Line): ComponentChildren {
   if (partner === undefined) return part(text, 'start');
   const most = Math.min(text.length, partner.length);
   let [head, tail] = [0, 0];
   while (head < most && text[head] === partner[head]) head++;
   while (head + tail < most && text.at(-1 - tail) === partner.at(-1 - tail)) tail++;
-  // The mark covers whole words and numbers where they are short, and never half of a character.
+  // The highlight covers whole words and numbers where they are short, and never half of a character.
   const isInWord = (at: number): boolean => /^\w\w$|^[\u{10000}-\u{10ffff}]$/u.test(text.slice(at - 1, at + 1));
   let end = text.length - tail;
   for (let step = 0; step < 16 && head > 0 && isInWord(head); step++) head--;

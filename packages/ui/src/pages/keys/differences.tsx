@@ -11,7 +11,7 @@ import { rawOf, sent } from './bytes.js';
 import { Diff } from './diff.js';
 import { Kind } from './parts.js';
 
-/** Number of keys that are open at first. */
+/** Number of keys that are initially expanded. */
 const OPEN_FIRST = 3;
 
 interface Sides {

@@ -1,4 +1,4 @@
-/** The page History: who changed a key or a prefix and when, any two revisions compared, and putting keys back. */
+/** The History page: who changed a key or a prefix and when, any two revisions compared, and restoring keys. */
 import type { VNode } from 'preact';
 import { useMemo } from 'preact/hooks';
 import { call, type PageResponseOf } from '../../common/calls.js';

@@ -1,4 +1,4 @@
-/** The panel of one key: its value, which can be edited, and its facts. */
+/** The panel of one key: its value, which can be edited, and its metadata. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { useMemo, useRef, useState } from 'preact/hooks';
@@ -142,7 +142,7 @@ function useKey(name: JsonBytes, revision: number | undefined): Resource<Read> {
     known.current = found && { ...found, value: found.value ?? before?.value };
     return { latest, found: known.current };
   };
-  // A renewal of a lease changes no revision.
+  // Poll a key with a lease, because a renewal changes no revision and so triggers no reload.
   const resource = useResource(load, [revision], { keepsPrevious: true, everyMs: known.current?.lease && 2000 });
   useLive(resource, revision === undefined);
   return resource;
@@ -174,7 +174,7 @@ interface Edited {
   readonly found: Found | undefined;
 }
 
-/** Undefined in the past, where nothing can be saved. */
+/** Opens the save dialog for a value. Undefined at a past revision, where nothing can be saved. */
 type Review = ((value: JsonBytes) => void) | undefined;
 
 function Missing({ revision }: Pick<Props, 'revision'>): VNode {

@@ -30,7 +30,7 @@ export function openFolder(prefix: JsonBytes): void {
   });
 }
 
-/** visibleText() would mark a space at either end, which a part of a value has only by chance. */
+/** Escapes an excerpt word by word. visibleText() would escape a space at either end, which an excerpt has only by chance. */
 function excerpt(bytes: JsonBytes): string {
   return bytes.text === undefined
     ? visibleText(bytes)

@@ -1,4 +1,4 @@
-/** The page Keys: folders, search, and one key in a panel, now or at a past revision. */
+/** The Keys page: folders, search, and one key in a panel, now or at a past revision. */
 import type { ComponentChildren, VNode } from 'preact';
 import { useMemo, useState } from 'preact/hooks';
 import { formatCount, formatNumber } from '../../common/format.js';
@@ -38,7 +38,7 @@ const SEPARATORS_MAX = 8;
 const CRUMBS_MAX = 12;
 const FIRST_PAGE = asParam('from', undefined);
 
-/** The separators, with spaces between them. The address may name others. */
+/** The user's saved folder separators, with spaces between them. The URL may override them. */
 const usualSeparators = remembered('separators', '/');
 
 function crumbsOf(prefix: JsonBytes, separators: readonly string[]): Crumb[] {

@@ -17,7 +17,7 @@ export interface Listed {
   readonly revision: number | undefined;
 }
 
-/** `scope` names the arguments, because the result for earlier arguments stays until the next arrives. */
+/** `scope` identifies the request's arguments, because the previous listing stays visible until the next one arrives. */
 export type FolderListing = PageResponseOf<'keys/children'> & { readonly prefix: JsonBytes; readonly scope: string };
 
 export function useFolder({ prefix, from, revision }: Listed, separators: readonly string[]): Resource<FolderListing> {

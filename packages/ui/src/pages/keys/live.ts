@@ -31,15 +31,15 @@ export function useLive(resource: Resource<{ readonly latest: number }>, isOn: b
 
 export interface Steady<Row> {
   readonly rows: readonly Row[];
-  /** The ids of the rows that are gone, and stay in their place for now. */
+  /** The ids of deleted rows that are still displayed. */
   readonly gone: ReadonlySet<string>;
-  /** Number of new rows that wait. */
+  /** Number of new rows that are hidden until showAll() is called. */
   readonly waiting: number;
   readonly showAll: () => void;
 }
 
 /**
- * Keeps rows in their places, so that nothing moves under the pointer. The list starts anew when `scope` changes, and after a write of
+ * Keeps the rows' positions stable, so that nothing moves under the pointer. The list is reset when `scope` changes, and after a write of
  * this page. `isCovered` says whether `fresh` would contain a row if it still existed.
  */
 export function useSteady<Row>(

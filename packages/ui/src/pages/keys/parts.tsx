@@ -1,4 +1,4 @@
-/** Small components and functions that Keys and History share. */
+/** Small components and functions that the Keys and History pages share. */
 import type { VNode } from 'preact';
 import { formatNumber } from '../../common/format.js';
 import type { Params } from '../../common/route.js';

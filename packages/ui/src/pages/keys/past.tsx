@@ -1,4 +1,4 @@
-/** The strip that marks a view of the past, with the slider through the revisions. */
+/** The banner that is shown while viewing a past revision, with the revision slider. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { CallError, call, messageOf } from '../../common/calls.js';
@@ -12,7 +12,7 @@ import { useLive } from './live.js';
 import { type Place, paramsOf } from './parts.js';
 import { RestoreDialog } from './restore-dialog.js';
 
-/** Returns the revision in the address. A time in the address is replaced by its revision. */
+/** Returns the revision in the URL. A time in the URL is replaced by its revision. */
 export function usePastRevision(): number | undefined {
   const dateMs = numberParam('time');
   useEffect(() => {
@@ -44,13 +44,13 @@ export function PastStrip({ place, revision }: { readonly place: Place; readonly
   const moment = useCall('keys/moment', { revision }, { keepsPrevious: true });
   const [isRestoring, setRestoring] = useState(false);
   const [dragged, setDragged] = useState<number | undefined>(undefined);
-  // The ends of the slider stand still while it is held.
+  // Freeze the slider's range while the user drags it.
   const [isHeld, setHeld] = useState(false);
   useLive(moment, !isHeld);
   const refused =
     moment.error instanceof CallError ? (moment.error.details as ReadableRevisions | undefined) : undefined;
   const { oldest, latest } = moment.data ?? refused ?? { oldest: revision, latest: revision };
-  // Browsers limit how often a page may change its address.
+  // Debounce, because browsers limit how often a page may change its URL.
   useEffect(() => {
     if (dragged === undefined) return undefined;
     const timer = setTimeout(() => {

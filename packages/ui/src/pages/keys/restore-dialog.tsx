@@ -1,4 +1,4 @@
-/** Shows what putting a key or a prefix back would change, and then does it. */
+/** Previews the restore of a key or a prefix to an earlier revision, and then runs it. */
 import type { VNode } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { CallError, call } from '../../common/calls.js';

@@ -8,7 +8,7 @@ import { bytesOfHex, compactJson, errorIn, type Format, formatsOf, LARGE, show }
 
 const LABELS = { text: 'Text', json: 'JSON', hex: 'Hex' } as const;
 
-/** A value in one format, and what the user has made of it. */
+/** An editor's state: the source value, its original text in one format (`shown`), and the user's current text. */
 export interface Edit {
   readonly source: JsonBytes;
   readonly format: Format;

@@ -1,4 +1,4 @@
-/** Shows what the writer and the readers have met, and the checker's verdict on it. */
+/** Shows the results of the playground's writes and reads, and the linearizability checker's verdict. */
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { formatCount, formatNumber } from '../../common/format.js';

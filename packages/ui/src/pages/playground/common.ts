@@ -2,7 +2,7 @@
 import type { Tone } from '../../kit/index.js';
 import type { LinkState, PlaygroundMember, PlaygroundState } from '../../protocol/playground.js';
 
-/** Number of colours that the terms take in turn; see playground.css. */
+/** Number of colours that the terms cycle through; see playground.css. */
 const TERM_COLOURS = 5;
 
 export function termClass(term: number): string {

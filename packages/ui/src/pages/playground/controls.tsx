@@ -1,4 +1,4 @@
-/** The buttons that break and mend the chosen member and its links. */
+/** The buttons that inject and heal faults of the chosen member and its links. */
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
 import { attempt, Button, Segmented } from '../../kit/index.js';
@@ -28,7 +28,7 @@ export function Controls({
       {text}
     </Button>
   );
-  // A button and its opposite share one place, so the focus stays there and a second Enter undoes the first.
+  // A button and its opposite share one element, so the focus stays there and a second Enter undoes the first.
   return (
     <section class="playground-controls" aria-label={`Controls of ${name}`}>
       <div>

@@ -1,4 +1,4 @@
-/** Suggests experiments to a newcomer. Each has two clicks: one breaks something, and one mends it. */
+/** Suggests experiments to a newcomer. Each has two clicks: one injects a fault, and one heals it. */
 import { signal } from '@preact/signals';
 import type { VNode } from 'preact';
 import { call } from '../../common/calls.js';
@@ -8,7 +8,7 @@ import type { MemberActionKind, PlaygroundState } from '../../protocol/playgroun
 interface Experiment {
   readonly title: string;
   readonly question: string;
-  /** The members that the first click hits. */
+  /** The members that get the fault. */
   readonly target: 'leader' | 'follower' | 'majority';
   readonly kind: MemberActionKind;
   readonly verb: string;
@@ -81,7 +81,7 @@ const EXPERIMENTS: readonly Experiment[] = [
   },
 ];
 
-/** The place in the list survives a visit to another page. */
+/** The current experiment. It is module state, so that it survives a visit to another page. */
 const progress = signal({ place: 0, isBroken: false });
 
 /** Returns no names unless all members follow one leader, because an experiment's text describes only that case. */

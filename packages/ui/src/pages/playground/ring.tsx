@@ -11,14 +11,14 @@ import type {
 } from '../../protocol/playground.js';
 import { standingOf, termClass } from './common.js';
 
-/** A place on the stage, in percent of its width and height. */
+/** A position in the drawing area, in percent of its width and height. */
 interface Point {
   readonly x: number;
   readonly y: number;
 }
 
 const CARD_ENTRIES = 8;
-/** The eye cannot follow a faster dot. */
+/** Minimum duration of a message's animation. The eye cannot follow a faster dot. */
 const FLIGHT_MS_MIN = 450;
 
 /** Scales the values to the range from 0 to 100. */
@@ -27,7 +27,7 @@ function fill(values: readonly number[]): readonly number[] {
   return values.map((value) => (span < 0.01 ? 50 : (100 * (value - least)) / span));
 }
 
-/** Spreads the members over an ellipse that is stretched to fill the stage. */
+/** Spreads the members over an ellipse that is stretched to fill the drawing area. */
 function placesOf(members: readonly PlaygroundMember[]): ReadonlyMap<string, Point> {
   const angles = members.map((_, place) => (2 * Math.PI * place) / members.length);
   const [xs, ys] = [fill(angles.map(Math.sin)), fill(angles.map((angle) => -Math.cos(angle)))];
@@ -51,7 +51,7 @@ function Link(props: {
   const { from, to, state } = link;
   const line = { x1: `${one.x}%`, y1: `${one.y}%`, x2: `${other.x}%`, y2: `${other.y}%` };
   const [x, y] = [(one.x + other.x) / 2, (one.y + other.y) / 2];
-  // Links between opposite members all cross in the middle, so their marks lie to one side of it.
+  // Links between opposite members all cross in the middle, so their icons lie to one side of it.
   const share = Math.hypot(x - 50, y - 50) < 1 ? 0.35 : 0.5;
   const toggle = (): void =>
     void attempt(() => call('playground/link', { from, to, state: state === 'normal' ? 'cut' : 'normal' }));
@@ -80,7 +80,7 @@ function Card(props: {
   const { member, at, electionMs, isChosen, onChoose } = props;
   const { name, process, role, term, log, silentMs } = member;
   const look = process === 'running' ? role : process;
-  // Silences between two heartbeats would only make the bar flicker.
+  // Show the election timeout's bar only after a longer silence. It would otherwise flicker between heartbeats.
   const isWaiting = look === 'follower' && silentMs > electionMs / 4;
   return (
     <button
@@ -113,7 +113,7 @@ function Card(props: {
   );
 }
 
-/** Lets a dot fly for each message. The dots live outside of Preact, because each one only appears, moves and goes. */
+/** Animates a dot for each message. The dots live outside of Preact, because each one only appears, moves and goes. */
 function fly(layer: HTMLElement, messages: readonly PlaygroundMessage[], places: ReadonlyMap<string, Point>): void {
   if (matchMedia('(prefers-reduced-motion)').matches) return;
   for (const { from, to, kind, term, delayMs } of messages) {

@@ -22,7 +22,7 @@ import { emptyOf, Filter, namesRequest, pagerOf } from '../work/parts.js';
 import { PermissionList, PermissionSummary } from './permissions.js';
 import { Question } from './question.js';
 
-/** Users change rarely. */
+/** Poll slowly, because users change rarely. */
 const SLOW = { everyMs: 5000, keepsPrevious: true } as const;
 
 const USER_COLUMNS: readonly Column<User>[] = [

@@ -24,7 +24,7 @@ import type { Job, JobChange, JobText, Worker } from '../../protocol/work.js';
 import { Countdown, ErrorText, LIVE } from './parts.js';
 import { TONES, WORDS } from './queue-state.js';
 
-/** Most characters of a value that are drawn. More would make the panel slow. */
+/** Maximum number of a value's characters that are rendered. More would make the panel slow. */
 const DRAWN_MAX = 20_000;
 const DONE: Readonly<Record<JobChange, string>> = {
   retry: 'The job is back in the queue.',
@@ -55,7 +55,7 @@ function Json({ title, json, bytes }: JobText & { readonly title: string }): VNo
   );
 }
 
-/** A job without a limit of its own has the limit of the worker that takes it. */
+/** Formats the attempt count. A job without its own `attempts` limit has that of the worker that takes it. */
 function attemptsOf({ state, failures, attempts }: Job, workers: readonly Worker[]): Record<string, string> {
   if (state === 'failed' || state === 'done') return { 'Failed attempts': formatNumber(failures) };
   const limits = new Set(workers.map((worker) => worker.attempts));

@@ -33,7 +33,7 @@ const PURPOSES: readonly (readonly [RegExp, string])[] = [
   [/^quorate\/limits\//, 'Rate limit'],
 ];
 
-/** Tells from the first key what a lease is for. */
+/** Infers a lease's purpose from its first key. */
 function purposeOf({ id, keys, isOfKey }: Lease): string | undefined {
   const key = keys[0]?.text ?? '';
   const known = PURPOSES.find(([pattern]) => pattern.test(key))?.[1];

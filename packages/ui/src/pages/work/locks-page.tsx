@@ -1,4 +1,4 @@
-/** The locks, semaphores, barriers and elections that somebody holds, and a panel with the line of one. */
+/** The locks, semaphores, barriers and elections that somebody holds, and a panel with the wait queue of one. */
 import type { VNode } from 'preact';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';

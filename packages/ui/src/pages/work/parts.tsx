@@ -11,10 +11,10 @@ import type { LeaseTimes, NamesRequest, Paged } from '../../protocol/work.js';
 const IMPORT = "import { connect } from 'quorate/client';";
 
 export const LIVE = { everyMs: 2000 } as const;
-/** The options of a list, whose rows stay while the user types a filter. */
+/** Polling options for a list. Its rows stay visible while the user types a filter. */
 export const LIVE_LIST = { everyMs: 2000, keepsPrevious: true } as const;
 
-/** The page of a list that the address asks for. */
+/** Returns a list's filter and paging cursor from the URL. */
 export function namesRequest(): NamesRequest {
   const { filter, after } = route.value.params;
   return { filter, after };

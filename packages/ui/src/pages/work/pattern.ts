@@ -4,7 +4,7 @@ import cronstrue from 'cronstrue';
 /** Matches what cronstrue would describe wrongly: a date in place of a pattern, and croner's `+`, which joins both day fields by "and". */
 const BEYOND_CRONSTRUE = /[:+]/;
 
-/** Returns the pattern itself if there are no words for it. */
+/** Describes a cron pattern in English. Returns the pattern itself if that is not possible. */
 export function wordsOf(pattern: string): string {
   if (BEYOND_CRONSTRUE.test(pattern)) return pattern;
   try {

@@ -21,7 +21,7 @@ export const TONES: Readonly<Record<JobState, Tone>> = {
   done: 'ok',
 };
 
-/** Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker. */
+/** Workers of release 0.3.0 are not listed, so a running job also counts as evidence of a worker. */
 export function isDeserted({ workers, running }: QueueRow): boolean {
   return workers === 0 && running === 0;
 }

@@ -62,7 +62,7 @@ const PRIORITY: Column<Job> = {
 };
 
 function jobColumns(state: JobState, jobs: readonly Job[]): readonly Column<Job>[] {
-  // Short ids leave the room to the errors and values.
+  // Narrow the column if the ids are short, to leave more space for errors and values.
   const isShort = jobs.every(({ id }) => id.length <= 18);
   const id: Column<Job> = { title: 'Job', ...(isShort && { width: 164 }), cell: (job) => <KeyText value={job.id} /> };
   const names = jobs.some((job) => job.group !== undefined) ? [id, GROUP] : [id];
@@ -207,7 +207,7 @@ export function QueueView({ name }: { readonly name: string }): VNode {
   const details = useCall('queue', { name }, LIVE);
   const queue = details.data?.queue;
   const state = TABS.find((one) => one === params.state) ?? (queue && (TABS.find((one) => queue[one]) ?? 'waiting'));
-  // The address keeps the first tab, which would otherwise change with the counts.
+  // Store the initial tab in the URL. The selected tab would otherwise change with the job counts.
   useEffect(() => {
     if (state !== undefined && state !== params.state) setParams({ state }, { replace: true });
   }, [state, params.state]);

@@ -1,4 +1,4 @@
-/** The list of queues. With a name in the address, the page shows that queue instead. */
+/** The list of queues. With a name in the URL, the page shows that queue instead. */
 import type { VNode } from 'preact';
 import { formatNumber } from '../../common/format.js';
 import { useCall } from '../../common/resource.js';
@@ -41,7 +41,7 @@ function countColumn(state: OpenState): Column<QueueRow> {
   };
 }
 
-/** The longest queue fills its bar. */
+/** The bars are scaled to the longest queue. */
 function columnsOf(queues: readonly QueueRow[]): readonly Column<QueueRow>[] {
   const max = Math.max(0, ...queues.map(lengthOf));
   return [

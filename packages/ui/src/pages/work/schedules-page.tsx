@@ -83,7 +83,7 @@ function Marks({ runs }: { readonly runs: readonly Run[] }): VNode {
 
 const NONE = <span class="muted">–</span>;
 
-/** Without a process, the next time of the pattern will pass too. */
+/** Shows the overdue time if there is one, because without a process the next run will be missed too. */
 function NextRun({ schedule: { nextAt, missedAt } }: { readonly schedule: Schedule }): VNode {
   if (missedAt !== undefined)
     return (

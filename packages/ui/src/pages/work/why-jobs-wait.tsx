@@ -70,7 +70,7 @@ function ReadyJobs({ queue, workers, usedUp }: Facts): VNode | null {
 function JobsBehind({ queue, groups }: Facts): VNode | null {
   const behind = queue.waiting - queue.ready;
   const lines = groups.filter(({ jobs, first }) => jobs > 1 && first !== undefined);
-  // A group that stands still explains more than a larger one that moves.
+  // Prefer a group that is blocked by a delayed job: it explains the wait better than a larger group that makes progress.
   const group = lines.find(({ first }) => first?.state === 'delayed') ?? lines[0];
   if (behind <= 0 || group?.first === undefined) return null;
   const { id, state, dueAt, error } = group.first;
