@@ -2,7 +2,7 @@
  * The key-value state machine: commands in, responses and events out.
  *
  *     apply(command)     txn.ts validates and chooses the branch -> writer.ts runs it -> keyspace.ts changes tree, slabs, leases and counts
- *                        control.ts: cluster time, leases, alarms; numbered.ts: the results of numbered commands
+ *                        control.ts: cluster time, leases, alarms; deduplicator.ts: retried commands
  *     range(operation)   range.ts
  *     lease(), leases()  lease-queries.ts
  *     historyScan()      history-scan.ts, over revision-index.ts
@@ -86,11 +86,11 @@ export const REVISION_MAX: number = 2 ** 52;
 
 export class Store extends LeaseQueries {
   readonly #platform: Platform;
-  /** Only history-scan.ts, the count of work (cost.ts), the leader's duties and tests read this field from outside. */
+  /** Only history-scan.ts, the count of work (cost.ts), the leader's background tasks and tests read this field from outside. */
   readonly keyspace: Keyspace;
   readonly readers: Readers;
   readonly debt: Debt;
-  /** The state machine notes the date entries of the log here. */
+  /** The wall-clock times of revisions. The state machine records the log's time entries here. */
   readonly dates: RevisionDates;
   readonly numbered: NumberedCommands;
   readonly #control: Control;
@@ -153,7 +153,7 @@ export class Store extends LeaseQueries {
     return new StoreLoader(platform, slabBytes, (loaded) => new Store(platform, options, loaded));
   }
 
-  /** Releases the memory that StoreLoader.expect() preallocated and that no write has used. */
+  /** Releases the memory that StoreLoader.preallocate() reserved and that no write has used. */
   endExpecting(): void {
     this.keyspace.slabs.endExpecting(0);
   }
@@ -220,7 +220,7 @@ export class Store extends LeaseQueries {
     return this.#control.timeMs;
   }
 
-  /** The epoch of the latest DateMark, or 0 if the date is unknown. */
+  /** The offset of wall-clock time from cluster time (see WallClockSync), or 0 if unknown. */
   get epochMs(): number {
     return this.#control.date.epochMs;
   }
@@ -303,7 +303,7 @@ export class Store extends LeaseQueries {
 
   /**
    * Applies a plain put straight from its encoded bytes, with the result that apply() would have. Returns undefined, without changing
-   * anything, if the caller must use apply() instead. Unless the put `isAwaited`, its response may lack the previous pair.
+   * anything, if the caller must use apply() instead. If `isAwaited` is false, the response may lack the previous key-value.
    */
   applyPlainPut(bytes: Uint8Array, start: number, end: number, isAwaited = true): Applied | undefined {
     const put = this.#plainPut.read(bytes, start, end);
@@ -465,7 +465,9 @@ export class Store extends LeaseQueries {
     return readRange(this.#view(), operation);
   }
 
-  /** Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you call its keep(). */
+  /**
+   * Returns an iterator over a range's results. The iterator is valid only in the current event loop turn, unless you call its retain().
+   */
   walkRange(operation: RangeOperation): RangeWalk | ErrorResponse {
     if (operation.key === '') return refusal('key-empty');
     const refusedRevision = checkRevision(operation.revision, this.#revision, this.#compactRevision);
@@ -482,7 +484,7 @@ export class Store extends LeaseQueries {
     });
   }
 
-  /** These walks count by a scan in slices. An earlier count would do its work at once, for each range of the command. */
+  /** Starts a postponed read, which counts keys incrementally. PastRevisionCounts would block once for each range of the command. */
   readonly #walkNow: WalkNow = (operation, revision) =>
     this.#walk({ ...this.#view(), earlier: undefined, root: this.keyspace.tree.freeze(), revision }, operation);
 

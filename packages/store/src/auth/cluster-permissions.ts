@@ -15,7 +15,7 @@ export function clusterPermissionKey(name: ClusterPermission): string {
   return `quorate:${name}`;
 }
 
-/** Returns undefined for a range of keys. */
+/** Returns the cluster permission that this range encodes, or undefined for an ordinary key range. */
 export function clusterPermissionOf({
   key,
   rangeEnd,
@@ -23,7 +23,10 @@ export function clusterPermissionOf({
   return key === rangeEnd ? CLUSTER_PERMISSIONS.find((name) => clusterPermissionKey(name) === key) : undefined;
 }
 
-/** Returns the change that grants a permission of either kind. The kinds differ, so that an old log's refused grant stays refused. */
+/**
+ * Returns the change that grants a key or cluster permission. They are separate changes, so that a grant of an empty range in an old log is
+ * still rejected on replay.
+ */
 export function grantOf(role: string, permission: Permission): AuthChange {
   const change = clusterPermissionOf(permission) === undefined ? 'grant-permission' : 'grant-cluster-permission';
   return { change, role, ...permission };

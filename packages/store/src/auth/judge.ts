@@ -2,10 +2,11 @@
  * Authorization. All permission checks are in this file.
  *
  * The member that receives a request checks it in order to reject it early. The state machine checks each command again on apply, so all
- * members reach the same decision even if a permission was revoked in between. Only that second check walks a large lease, because
- * applying is spread over turns by its work.
+ * members reach the same decision even if a permission was revoked in between. Only that second check visits all keys of a large lease,
+ * because the apply loop counts its work and yields.
  *
- * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for each call.
+ * The check covers the parsed request, including all branches of nested transactions. docs/operating/users.md lists the permissions for
+ * each call.
  */
 import { unreachable } from '../bytes/bytes.js';
 import { KeyRanges, keyRangeOf, prefixInterval } from '../keyspace/key-ranges.js';
@@ -79,7 +80,7 @@ export class Judge {
   readonly #rangesByRole = new Map<string, Ranges<KeyRanges>>();
   readonly #unions = new Unions();
   readonly #verdicts = new LeaseVerdicts(() => this.#leases.lazyDeletions?.() ?? 0);
-  /** The verdict that the current check assumes for a lease once it has used up `#charsLeft`. */
+  /** The result that the current check assumes for a lease once it has used up `#charsLeft`, its budget of key characters. */
   #assumption: 'allowed' | 'denied' | undefined;
   #charsLeft = 0;
 
@@ -91,7 +92,7 @@ export class Judge {
 
   /**
    * Returns an error code if the request is denied, or undefined if it is allowed. `author` is undefined for an anonymous caller.
-   * `ifCostly` is the verdict to assume on a lease whose check would take long, for callers that leave the decision to the check on apply.
+   * `ifCostly` is the result to assume for a lease whose check would take long, for callers that leave the decision to the check on apply.
    */
   refusalOf(author: Author | undefined, demand: Demand, ifCostly?: 'allowed' | 'denied'): AuthErrorCode | undefined {
     const state = this.#state;
@@ -117,7 +118,7 @@ export class Judge {
     return user.roles.includes(ROOT) || this.#mayKeys(this.#rangesOf(user), demand) ? undefined : 'permission-denied';
   }
 
-  /** Returns the keys that the author may read, or undefined for all keys. Markers of `once` count only if a permission names them. */
+  /** Returns the keys that the author may read, or undefined for all. Idempotency markers (`once`) inherit no permission here. */
   readableBy(author: Author | undefined): KeyRanges | undefined {
     if (!this.#state.isEnabled || author === SYSTEM) return undefined;
     const readable = new KeyRanges();
@@ -168,7 +169,9 @@ export class Judge {
     }
   }
 
-  /** `checked` lists the attachments that the enclosing transaction is already allowed, so that its puts share one check of a lease. */
+  /**
+   * `checked` lists the lease attachments that the enclosing transaction has already authorized, so that its puts check each lease once.
+   */
   #may(ranges: Ranges, operation: Operation, checked?: Set<string>): boolean {
     switch (operation.kind) {
       case 'put': {
@@ -220,9 +223,9 @@ export class Judge {
   }
 
   /**
-   * A lease that has only markers of `once` takes any further marker, and no other key. Such a lease is never renewed, so a foreign marker
-   * takes nothing from its holder, and checking all its markers for each write would take quadratic time. Any other foreign key would keep
-   * the holder from using the lease.
+   * Whether the user may attach `key` to the lease. A lease that holds only idempotency markers (`once`) accepts any further marker, and no
+   * other key. Such a lease is never renewed, so another user's marker does no harm, and checking all markers on each write would take
+   * quadratic time. Any other key from another user would lock the holder out of the lease.
    */
   #mayAttach(write: Permitted, key: KeyRange, lease: LeaseId): boolean {
     if (!this.#knowsRecipes) return this.#coversLease(write, lease);
@@ -230,7 +233,10 @@ export class Judge {
     return !this.#isForMarkers(lease) && this.#coversLease(write, lease);
   }
 
-  /** Whether a lease has markers and no other key. The span cannot confirm that: it includes deleted keys, and differs between members. */
+  /**
+   * Whether a lease holds idempotency markers and no other key. The lease's key range (`span`) cannot confirm that: it includes deleted
+   * keys, and differs between members.
+   */
   #isForMarkers(lease: LeaseId): boolean {
     const span = this.#leases.span(lease);
     if (span === undefined || !mayHaveMarkers(span)) return false;

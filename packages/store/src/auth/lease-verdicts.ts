@@ -1,20 +1,22 @@
 /**
- * Remembers the costly checks of permissions on leases. No range spares the check of each marker of `once`, and a lease is renewed again and
- * again. Members remember different checks, so a verdict counts only while all that decides it is unchanged.
+ * Caches the results of expensive permission checks on leases. Idempotency markers (`once`) must be checked one by one, and leases are
+ * renewed often. Each member has its own cache, so a result is valid only while all its inputs are unchanged.
  */
 
 import type { LeaseEdition } from '../model/types.js';
 import type { Permitted } from './unions.js';
 
-/** Characters of checked keys from which a verdict is kept. The quota counts those keys, and the verdicts take far less memory. */
+/** Minimum total length of the checked keys for a result to be cached. The quota counts those keys, and the cache is far smaller. */
 export const COSTLY_CHARS = 4_096;
-/** Characters of a lease's keys that pay for one verdict, so that the verdicts of many users stay small beside those keys. */
+/**
+ * A lease caches at most one result per this many characters of its keys, so that the results for many users stay smaller than the keys.
+ */
 const CHARS_PER_VERDICT = 256;
 
 interface Verdicts {
   readonly changes: number;
   readonly clusterVersion: number;
-  /** True, or for a denial the number of lazy deletions before it. A later one can lift the denial without changing the edition. */
+  /** True if allowed. If denied, the count of lazy deletions: a later one can lift the denial with the same LeaseKeysVersion. */
   readonly byRanges: Map<Permitted, true | number>;
 }
 

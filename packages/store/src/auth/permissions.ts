@@ -37,7 +37,7 @@ export class Rights {
     return this.#judge.refusalOf(author, demand, ifCostly);
   }
 
-  /** See Judge.readableBy(). */
+  /** See Authorizer.readableBy(). */
   readableBy(author: Author | undefined): KeyRanges | undefined {
     return this.#judge.readableBy(author);
   }

@@ -1,6 +1,7 @@
 /**
- * Some recipes keep their records below `quorate/`, where the lists and watches of an application's own keys do not meet them. A record
- * belongs to the keys that its name contains, and a user who has a permission on those keys has the same permission on the record.
+ * Some recipes (rate limits, queues and the like) keep their records below `quorate/`, where the lists and watches of an application's own
+ * keys do not see them. A record belongs to the keys that its name contains, and a user who has a permission on those keys has the same
+ * permission on the record.
  *
  *     quorate/limits/KEY          belongs to KEY
  *     quorate/schedules/KEY       belongs to KEY
@@ -15,12 +16,12 @@ import type { Key, KeyRange } from '../model/types.js';
 const FIRST_MIRRORS = [LIMITS_PREFIX, 'quorate/schedules/'];
 const MIRRORS = [...FIRST_MIRRORS, 'quorate/queues/'];
 
-/** Returns the prefixes below which a record belongs to the rest of its key. */
+/** Returns the prefixes for which the record PREFIX + KEY inherits the permissions of KEY. */
 export function mirrorsAt(clusterVersion: number): readonly Key[] {
   return clusterVersion < SINCE.queuePermissions ? FIRST_MIRRORS : MIRRORS;
 }
 
-/** Whether the keys in `range` are records of one recipe, and `holds` for all ranges to which they belong. */
+/** Whether `range` has only one recipe's internal keys, and `predicate` accepts every range whose permissions they inherit. */
 export function holdsForOwners(range: KeyRange, clusterVersion: number, holds: (owner: KeyRange) => boolean): boolean {
   const { key, rangeEnd } = range;
   if (key.startsWith(MARKERS)) return rangeEnd === undefined && holdsForWritten(key, holds);
@@ -28,12 +29,12 @@ export function holdsForOwners(range: KeyRange, clusterVersion: number, holds: (
   return mirror !== undefined && holds({ key: key.slice(mirror.length), rangeEnd: rangeEnd?.slice(mirror.length) });
 }
 
-/** Whether all keys in the range are markers of `once`. */
+/** Whether all keys in the range are idempotency markers (`once`). */
 export function hasOnlyMarkers(range: KeyRange): boolean {
   return isBelow(MARKERS, range);
 }
 
-/** Whether a range with an end includes a key that could be a marker. */
+/** Whether a bounded range could contain an idempotency marker (`once`). */
 export function mayHaveMarkers({ key, rangeEnd = key }: KeyRange): boolean {
   return key.startsWith(MARKERS) || (key < MARKERS && rangeEnd > MARKERS);
 }
@@ -42,10 +43,13 @@ function isBelow(prefix: string, { key, rangeEnd }: KeyRange): boolean {
   return key.startsWith(prefix) && (rangeEnd === undefined || rangeEnd.startsWith(prefix));
 }
 
-/** Parses one range at a time, because a caller without any permission may send a name with a million of them. */
+/**
+ * Whether `predicate` is true for each key range in an idempotency marker's name. Parses one range at a time, because a caller without any
+ * permission may send a name with a million ranges.
+ */
 function holdsForWritten(marker: Key, holds: (owner: KeyRange) => boolean): boolean {
   const idAt = marker.lastIndexOf('#');
-  // A marker that is named after its id ends with a slash and a digest. Such a name says nothing about its owner.
+  // A marker that is named after its id ends with a slash and a digest. Such a name has no key ranges to inherit permissions from.
   if (idAt <= MARKERS.length || marker.includes('/', idAt)) return false;
   for (let from = MARKERS.length; from <= idAt; ) {
     const comma = marker.indexOf(',', from);
@@ -62,7 +66,7 @@ function holdsForWritten(marker: Key, holds: (owner: KeyRange) => boolean): bool
 const HEX_DIGITS = '0123456789abcdef';
 const CHUNK_CHARS = 4096;
 
-/** A global replace() would collect all matches first, which takes a hundred times the memory of the text. */
+/** Decodes %xx escapes. A global replace() would collect all matches first, which takes a hundred times the memory of the text. */
 function unescaped(text: string): Key {
   if (!text.includes('%')) return text;
   let key = '';

@@ -1,7 +1,7 @@
 /**
- * Checks a range against all of a user's roles. A role's ranges are kept once, and are searched one role after the other. Once a user's
- * searches have cost as much as merging the roles, a union takes their place. Only the latest unions are kept, because many users may each
- * combine a large role with another.
+ * Checks a key range against all of a user's roles. Each role's ranges are stored once, and the roles are searched one by one. Once a
+ * user's searches have cost as much as merging the roles, their union is built and cached. Only the latest unions stay cached, because many
+ * users may each combine a large role with another.
  */
 import { intervalOf, KeyRanges } from '../keyspace/key-ranges.js';
 import type { KeyRange } from '../model/types.js';
@@ -9,9 +9,9 @@ import type { KeyRange } from '../model/types.js';
 /** The readable or the writable ranges of each of a user's roles. */
 export type Permitted = readonly KeyRanges[];
 
-/** Most ranges in all kept unions. */
+/** Maximum total number of ranges in the cached unions. */
 export const UNITED_RANGES_MAX = 100_000;
-/** One request may alternate between a user's readable and writable ranges. */
+/** At least two unions stay cached, because one request may alternate between a user's readable and writable ranges. */
 const KEPT_MIN = 2;
 
 export class Unions {

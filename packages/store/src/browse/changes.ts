@@ -5,9 +5,9 @@ import { isTombstone, NO_VERSION, type Version } from '../keyspace/versions.js';
 import type { Key, KeyValue } from '../model/types.js';
 import { type BrowseBounds, type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from './view.js';
 
-/** Most keys that a ChangedRevision names. */
+/** Maximum number of keys that a ChangedRevision lists. */
 const NAMED_KEYS_MAX = 5;
-/** Work of finding a revision in the index of changes. */
+/** Cost of finding a revision in the change index, in key visits. */
 const LOOKUP_WORK = 2;
 
 export interface ChangedKey {
@@ -36,7 +36,7 @@ export interface ChangesQuery extends BrowseBounds {
 export interface Changes {
   /** Newest first. */
   readonly revisions: readonly ChangedRevision[];
-  /** The `through` for the next call. */
+  /** Pagination cursor: pass it as `through` in the next call. */
   readonly next: number | undefined;
 }
 
@@ -69,7 +69,7 @@ export function* changesBelow(view: BrowseView, prefix: Key, query: ChangesQuery
   const newest = Math.min(query.through, view.revision);
   let keyBytes = 0;
   for (let revision = newest; revision > Math.max(1, view.compactRevision, query.after); revision--) {
-    // The bound counts revisions and not work, because the work would reveal the number of changes to hidden keys.
+    // The limit counts revisions instead of work done, which would reveal the number of changes to keys that the user may not read.
     const isOver = (newest - revision) * LOOKUP_WORK >= query.workMax || (view.isLate && revision < newest);
     if (revisions.length === query.limit || keyBytes >= RESULT_KEY_BYTES_MAX || isOver) {
       return { revisions, next: revision };
@@ -108,7 +108,7 @@ export interface DifferenceQuery extends BrowseBounds {
   /** The two revisions, in any order. */
   readonly left: number;
   readonly right: number;
-  /** The `next` of an earlier call, or ''. */
+  /** Pagination cursor: the `next` of the previous call, or '' to start. */
   readonly from: Key;
 }
 
@@ -148,7 +148,7 @@ export interface DifferenceVisitor {
   isOver(): boolean;
 }
 
-/** Offers the differences in the order of their keys. Returns the key at which the walk has ended early, if it has. */
+/** Visits the differences in key order. If the visitor stops early, returns the key at which to resume. */
 export function* visitDifferences(
   view: BrowseView,
   query: Comparison,

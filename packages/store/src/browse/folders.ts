@@ -20,10 +20,10 @@ export interface Folder {
 
 export interface FolderQuery extends BrowseBounds {
   readonly prefix: Key;
-  /** None may be empty. Without separators, there are no folders. */
+  /** Non-empty strings that end a folder name, such as '/'. Without separators, there are no folders. */
   readonly separators: readonly Key[];
   readonly revision: number;
-  /** The `next` of an earlier call, or ''. */
+  /** Pagination cursor: the `next` of the previous call, or '' to start. */
   readonly from: Key;
 }
 
@@ -50,7 +50,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
       const keyValue = view.keyValue(version);
       view.work += SEEK_WORK + keyValue.key.length / BYTES_PER_WORK;
       const folder = folderOf(keyValue.key, query);
-      // A folder counts with its whole key, because a slice of a string keeps that string in memory.
+      // Count the whole key even for a folder, because a substring keeps the whole string in memory.
       keyBytes += keyValue.key.length;
       if (folder === undefined) {
         children.push(keyValue);
@@ -68,7 +68,7 @@ export function* listChildren(view: BrowseView, query: FolderQuery): Sliced<Chil
   return { children, next: walk.key };
 }
 
-/** The separator that ends first counts, so that all keys below a folder agree on that folder. */
+/** Returns the key's folder, if any. Uses the separator that ends first, so that all keys in a folder give the same result. */
 function folderOf(key: Key, { prefix, separators }: FolderQuery): Key | undefined {
   let end = Number.POSITIVE_INFINITY;
   for (const separator of separators) {

@@ -10,12 +10,12 @@ const CHARACTER_BYTES_MAX = 4;
 
 export interface SearchQuery extends BrowseBounds {
   readonly prefix: Key;
-  /** Well-formed and not empty. */
+  /** The search text: well-formed Unicode, and not empty. */
   readonly text: string;
   readonly inKeys: boolean;
   readonly inValues: boolean;
   readonly revision: number;
-  /** The `next` of an earlier call, or ''. */
+  /** Pagination cursor: the `next` of the previous call, or '' to start. */
   readonly from: Key;
 }
 
@@ -84,7 +84,7 @@ class Finder {
   readonly #pattern: RegExp;
   /** Upper bound for the length of a match. */
   readonly #matchBytesMax: number;
-  /** A longer text costs more for each byte, in the worst case. */
+  /** Cost per searched byte. In the worst case, it grows with the length of the search text. */
   readonly #workPerByte: number;
 
   constructor(view: BrowseView, text: string) {

@@ -21,9 +21,9 @@ import type { Platform } from '../model/platform.js';
 import type { Key, KeyValue } from '../model/types.js';
 import type { Dates } from '../write/revision-dates.js';
 
-/** Work in one slice. A unit is the visit of one key, so a slice takes a few tenths of a millisecond. */
+/** Work units between two yields: a few tenths of a millisecond. One unit is the cost of visiting one key. */
 const SLICE_WORK = 400;
-/** Work of one search in the tree. */
+/** Cost of one tree search, in key visits. */
 export const SEEK_WORK = 16;
 /** Bytes that are scanned or compared in one unit of work. */
 export const BYTES_PER_WORK = 128;
@@ -62,11 +62,11 @@ export class BrowseView {
   isAborted = false;
   /** Set by the caller when its time is up. A call with a finite `workMax` then returns its cursor. */
   isLate = false;
-  /** Work so far. */
+  /** Work done so far, in key visits. */
   work = 0;
   readonly #rights: Rights;
   readonly #reader: Reader;
-  /** Each set restricts the view further. */
+  /** The readable ranges from each restrictTo() call. A key is visible only if it is in all of them. */
   readonly #readable: KeyRanges[] = [];
   #sliceEnd = SLICE_WORK;
 
@@ -78,7 +78,7 @@ export class BrowseView {
     this.dates = store.dates;
     this.root = store.keyspace.tree.freeze();
     this.#rights = rights;
-    // Only a reader that follows new revisions keeps the index of changes.
+    // Open the reader without an end revision, because only such a reader keeps the change index from being trimmed.
     this.#reader = store.readers.open(store.compactRevision, Number.POSITIVE_INFINITY);
     this.#reader.onAbort = () => {
       this.isAborted = true;
@@ -118,7 +118,9 @@ export class BrowseView {
     return this.#readable.reduce((parts, readable) => parts.flatMap((part) => readable.within(part)), rest);
   }
 
-  /** Walks over the keys of intervals that shown() has returned. The walk includes at least the keys that exist at `revision`. */
+  /**
+   * Walks over the keys of intervals that visibleIntervals() has returned. The walk includes at least the keys that exist at `revision`.
+   */
   walk(shown: readonly Interval[], revision: number): KeyWalk {
     return new KeyWalk(this, shown, revision === this.revision);
   }
@@ -147,7 +149,7 @@ export class BrowseView {
   /** Returns the user who wrote a revision, if that is known. Ask only for a revision that changed a key of this view. */
   userOf(revision: number): string | undefined {
     const { authors } = this.#rights;
-    // A lookup decodes a block of authors.
+    // Charge extra work, because the lookup decodes a whole block of author entries.
     if (!authors.isEmpty) this.work += SLICE_WORK / 2;
     return authors.of([revision])[0];
   }

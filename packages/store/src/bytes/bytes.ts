@@ -81,7 +81,7 @@ export class ByteWriter {
   readonly #bytes: Uint8Array;
   #position = 0;
 
-  /** `room` is an upper bound on the number of bytes that will be written, or an array that is large enough. */
+  /** `capacity` is an upper bound on the number of bytes that will be written, or an array that is large enough. */
   constructor(platform: Platform, room: number | Uint8Array) {
     this.#platform = platform;
     this.#bytes = typeof room === 'number' ? platform.allocate(room) : room;

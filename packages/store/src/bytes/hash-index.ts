@@ -9,7 +9,7 @@ const TABLE_BITS = 8;
 /** A slot is a hash and then its value, which is 0 in a free slot. */
 const SLOT_INTS = 2;
 const SLOTS_MIN = 4;
-/** Bounds for the part of a table's slots that is used. */
+/** Maximum and minimum load factor of a table. */
 const LOAD_MAX = 0.75;
 const LOAD_MIN = 0.3;
 
@@ -23,7 +23,7 @@ function after(table: Int32Array, at: number): number {
   return (at + SLOT_INTS) & (table.length - 1);
 }
 
-/** Returns the offset of the first slot with `value`, from the home of `hash` on. */
+/** Returns the offset of the first slot with `value`, probing from the initial slot of `hash`. */
 function offsetOf(table: Int32Array, hash: number, value: number): number {
   let at = homeOf(table, hash);
   while (table[at + 1] !== value) at = after(table, at);
@@ -79,7 +79,7 @@ export class HashIndex {
     return this.#tables.reduce((sum, { byteLength }) => sum + byteLength, 0);
   }
 
-  /** Changes a table's number of values, and returns the table with a fitting number of slots. */
+  /** Changes a table's count of values, resizes the table if its load factor is out of bounds, and returns the table. */
   #fit(number: number, change: 1 | -1): Int32Array {
     const size = (this.#sizes[number] as number) + change;
     this.#sizes[number] = size;

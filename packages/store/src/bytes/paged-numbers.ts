@@ -32,7 +32,7 @@ export class PagedNumbers {
   /** Removes and returns the last number, which must exist. */
   pop(): number {
     const value = this.at(--this.length);
-    // One empty page stays, so that a length that swings around the end of a page allocates nothing.
+    // Keep one empty page, so that pushing and popping at a page boundary allocates nothing.
     if (this.length <= (this.#pages.length - 2) * PAGE_ITEMS) this.#pages.pop();
     return value;
   }

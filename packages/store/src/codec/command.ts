@@ -2,7 +2,7 @@
  * Binary encoding of commands, used in the log and for forwarding to the leader.
  *
  *     format version u8 | flags u8 | cluster time u64, if TIMED | three varints: the limits, if LIMITS | operation
- *     | five varints: the ticket, if TICKET | the author, if AUTHOR
+ *     | five varints: the request id, if REQUEST_ID | the author, if AUTHOR
  *
  *     operations on keys           codec/operation.ts
  *     lease and alarm operations   codec/control.ts
@@ -14,8 +14,8 @@
  * Each command has the lowest version that can express it (see versionOf()). Until the cluster is at that version, the command is rejected
  * by refusalOf() in core/maintenance/cluster-version.ts.
  *
- * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every
- * member. An entry of an unknown version stops the member, because other members may be able to apply that entry.
+ * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every member.
+ * An entry of an unknown version stops the member, because other members may be able to apply that entry.
  */
 
 import { INT64_BYTES, VARINT_BYTES_MAX } from '@quorate/common/integers';
@@ -48,7 +48,7 @@ export const AUTHOR = 2;
 export const BY_SYSTEM = 4;
 /** Flag of version 5: the operation has `useReserve`. */
 const RESERVE = 16;
-/** Flag of version 7. */
+/** Flag of version 7: the command has a request id. */
 export const TICKET = 32;
 
 /** Size of the command header: one byte for the format version, and one for the flags. */
@@ -105,7 +105,7 @@ function encode(platform: Platform, command: Command): Uint8Array {
   return writer.finish();
 }
 
-/** The number is written as its distance from the lowest one, which is short and cannot be negative. */
+/** The sequence number is written as its difference from `lowest`, which is small and never negative. */
 function writeTicket(writer: ByteWriter, ticket: Ticket): void {
   const { session, sinceMs, number, lowest, nonce } = checked(ticket);
   writer.varint(session);
@@ -127,7 +127,7 @@ function checked(ticket: Ticket): Ticket {
   throw new StoreCodecError('a ticket with a field out of range');
 }
 
-/** Returns a copy of an encoded command with a ticket. The original must have no ticket and no author. */
+/** Returns a copy of an encoded command with a request id. The original must have no request id and no author. */
 export function withTicket(platform: Platform, command: Uint8Array, ticket: Ticket): Uint8Array {
   const writer = new ByteWriter(platform, command.length + TICKET_BYTES_MAX);
   writer.raw(command);
@@ -142,7 +142,7 @@ export function hasTicket(command: Uint8Array): boolean {
   return ((command[1] ?? 0) & TICKET) !== 0;
 }
 
-/** Returns the length that an encoded command would have without its ticket. */
+/** Returns the length that an encoded command would have without its request id. */
 export function bytesWithoutTicket(platform: Platform, data: Uint8Array): number {
   const ticket = commandIn(platform, data)?.ticket;
   if (ticket === undefined) return data.length;

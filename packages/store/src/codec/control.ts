@@ -39,7 +39,7 @@ const FLAGGED_TIME_OFFSET = 2;
 
 /** Highest cluster time that a command may carry, in milliseconds. Adding the longest TTL to this time still gives a safe integer. */
 export const TIME_MS_MAX: number = 2 ** 52;
-/** Most milliseconds by which key time may be ahead of cluster time, so that deadlines stay safe integers. */
+/** Maximum lead of key time (the clock for key TTLs) over cluster time, so that deadlines stay safe integers. */
 export const SKIPPED_MS_MAX: number = 2 ** 51;
 
 const ALARM_ACTIONS: readonly AlarmOperation['action'][] = ['activate', 'deactivate'];
@@ -59,7 +59,10 @@ export function putsWithTtl(data: Uint8Array): boolean {
   return mayBeTimed(data) && ((data[1] ?? 0) & TIMED) !== 0;
 }
 
-/** Entries of version 6 have no timestamp, and their second byte need not be flags. Nor does an entry that is no command, such as an address. */
+/**
+ * Whether the entry's version allows the TIMED flag. Entries of version 6, and non-command entries such as an address, have no timestamp,
+ * and their second byte need not be flags.
+ */
 function mayBeTimed(data: Uint8Array): boolean {
   const version = data[0] ?? 0;
   if (version >= SINCE.sessions) return version <= LATEST_CLUSTER_VERSION;
@@ -71,7 +74,7 @@ export function carriesTime(data: Uint8Array): boolean {
   if (putsWithTtl(data)) return data.length >= FLAGGED_TIME_OFFSET + INT64_BYTES;
   const kind = data[TIME_OFFSET - 1] ?? 0;
   const isTimed = (kind >= KIND_LEASE_GRANT && kind <= KIND_LEASE_EXPIRE) || kind === KIND_DATED_EXPIRE;
-  // Lease commands have their timestamp at the same offset in every format version. A ticket and an author come last.
+  // Lease commands have their timestamp at the same offset in every format version. A request id and an author come last.
   const isPlain = data[0] === COMMAND_FORMAT_VERSION && data[1] === 0;
   const isAuthored = mayBeTimed(data) && ((data[1] ?? 0) & LIMITS) === 0;
   return isTimed && (isPlain || isAuthored) && data.length >= TIME_OFFSET + INT64_BYTES;

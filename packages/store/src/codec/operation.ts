@@ -70,7 +70,7 @@ const SORT_TARGETS: readonly SortTarget[] = ['key', 'version', 'create', 'mod', 
 const COMPARE_RESULTS: readonly CompareResult[] = ['equal', 'greater', 'less', 'not-equal'];
 /** The ways in which a put can compute its value. They are listed in the order of their binary codes, which start at 1. */
 const COMPUTATIONS: readonly Computation[] = ['increment', 'append', 'merge'];
-/** The codes that take the place of a computation in a check of a rate limit. */
+/** Computation codes for the two kinds of rate limit check, and for a bounded increment. */
 const TAKE_SLOT = 4;
 const TAKE_TOKEN = 5;
 const BOUNDED_INCREMENT = 6;

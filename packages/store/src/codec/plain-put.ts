@@ -1,6 +1,6 @@
 /**
  * In-place parser for the most common log entry, a plain put: a key and a value, and at most what Quorate's client adds, which is a request
- * for the previous pair, a time to live and a ticket. See codec/command.ts for the format.
+ * for the previous key-value, a time to live and a request id. See codec/command.ts for the format.
  */
 import { INT64_BYTES, readInt64, readU64, readVarint, varintBytes } from '@quorate/common/integers';
 import { isTicket } from '@quorate/proto/tickets';

@@ -1,5 +1,5 @@
 /**
- * Binary encoding of responses, which the leader uses to answer forwarded commands. Numbers without a type are varints.
+ * Binary encoding of responses, which the leader uses to respond to forwarded commands. Numbers without a type are varints.
  *
  *     format version u8 | response
  *     put      kind u8 | revision | flags u8: PREVIOUS, VALUE | the previous key-value, if PREVIOUS | the new value, if VALUE
@@ -49,7 +49,7 @@ const KINDS: readonly Response['kind'][] = [
 // Flags of a put.
 const PREVIOUS = 1;
 const VALUE = 2;
-/** Flag in an error's code. */
+/** Bit in the error code byte that encodes ErrorResponse.isFinal. */
 const FINAL = 0x80;
 
 /** Upper bounds on the bytes that the encoding adds to each response, and to each key-value pair. */

@@ -33,7 +33,7 @@ const REMOVAL_KEYS = 3;
 /** The tombstones of keys that were removed from the tree together. */
 interface Removed {
   readonly tombstones: Version[];
-  /** Readers.begunTotal at the removal. Later readers do not have these keys. */
+  /** Readers.openedTotal at the removal. Readers that opened later cannot see these keys. */
   readonly begunTotal: number;
   /** Lowest revision of the tombstones. */
   revision: number;
@@ -54,13 +54,13 @@ export class Sweeper {
   #pass: Pass | undefined;
   /** The last complete garbage collection pass removed the history up to this revision. */
   trimmedRevision: number;
-  /** Whether a reader has let go of pinned versions since the last pass began. */
+  /** Whether a reader has released compacted versions since the last garbage collection pass began. */
   #hasUnpinned = false;
-  /** Removed keys that a reader may still have, oldest first. */
+  /** Removed keys that a reader may still see, oldest first. */
   #waiting: Removed[] = [];
-  /** Removed keys that no reader has, and that have yet to be freed. */
+  /** Removed keys that no reader can see, and that have yet to be freed. */
   readonly #freeable: Removed[] = [];
-  /** Whether a reader has left since #waiting was last reviewed. */
+  /** Whether a reader has ended or advanced since #awaitingReaders was last checked. */
   #hasReaderLeft = false;
   /** Number of key versions freed so far. */
   freedTotal = 0;
@@ -84,7 +84,7 @@ export class Sweeper {
     this.#hasUnpinned ||= wasCompacted && this.#keyspace.pins.bytes > 0;
   }
 
-  /** The part of the last sweep()'s `keysMax` that it did not need. Negative if it took more. */
+  /** Unused part of the last sweep()'s `keysMax` budget. Negative if the budget was exceeded. */
   get unusedKeys(): number {
     return this.#budget;
   }
@@ -191,7 +191,7 @@ export class Sweeper {
     removed.revision = Math.min(removed.revision, revision);
   }
 
-  /** Frees the removed keys that no reader has, until the work budget of the current call runs out. */
+  /** Frees the removed keys that no reader can see, until the work budget of the current call runs out. */
   #freeRemoved(): void {
     if (this.#hasReaderLeft) {
       this.#hasReaderLeft = false;

@@ -1,28 +1,28 @@
 /**
- * The debt of maintenance, in keys for the sweep to visit. Writes raise the debt, and turns pay it off, so writes cannot outrun the sweep.
- * The debt lapses whenever the sweep has nothing to do.
+ * Paces the sweep (garbage collection of compacted versions). Writes add to a debt, counted in keys to visit, and each turn of the main
+ * loop works some off, so writes cannot outrun the sweep. The debt resets whenever the sweep has nothing to do.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 
-/** Writing as many bytes as the store holds pays for this many passes of the sweep. */
+/** Number of garbage collection passes over all keys for each time that the store's size is written. */
 const PASSES_PER_REWRITE = 16;
-/** Writing this many bytes pays for one more key, so that a store of a few large values is swept promptly too. */
+/** The sweep visits one more key per this many written bytes, so that a store of a few large values is cleaned up promptly too. */
 const BYTES_PER_KEY = 256;
-/** Bounds for one payment. A smaller slice would not be worth starting, and a larger one would delay requests. */
+/** Bounds on the keys that one sweep step visits. A smaller step would not be worth starting, and a larger one would delay requests. */
 const SLICE_KEYS_MIN = 2_000;
 const SLICE_KEYS_MAX = 16_000;
 
 export class Debt {
   readonly #keyspace: Keyspace;
   #keys = 0;
-  /** Keyspace.writtenBytes as far as #keys includes it. */
+  /** The value of Keyspace.writtenBytes when #keys was last updated. */
   #writtenBytes = 0;
 
   constructor(keyspace: Keyspace) {
     this.#keyspace = keyspace;
   }
 
-  /** Keys that the next payment visits; 0 while the debt is too small for a slice. */
+  /** Number of keys that the next sweep step should visit; 0 while the debt is below SLICE_KEYS_MIN. */
   get dueKeys(): number {
     const { writtenBytes, versions, bytes } = this.#keyspace;
     const keysPerByte = (PASSES_PER_REWRITE * versions.count) / (1 + bytes) + 1 / BYTES_PER_KEY;

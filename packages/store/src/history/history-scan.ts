@@ -50,7 +50,7 @@ export function historyScan(
   return new Scan(history, range, fromRevision - 1, toRevision, options);
 }
 
-/** Yields the events of one revision, after every `changesMax` changes. The store may change between two slices. */
+/** Yields the events of one revision, in a batch per `changesMax` changes. The store may change between two batches. */
 export function* revisionInSlices(
   history: HeldHistory,
   range: KeyRange,

@@ -11,7 +11,7 @@ export interface KeyChange {
   readonly version: number;
   /** The user who made the change, or undefined if there was none or the user is unknown. */
   readonly user: string | undefined;
-  /** The second of the change in milliseconds since 1970, or undefined if it is unknown. */
+  /** Wall-clock time of the change in milliseconds since 1970, rounded down to a second. Undefined if unknown. */
   readonly dateMs: number | undefined;
 }
 

@@ -1,24 +1,24 @@
 /**
- * The slots that a limit had when its index was built (slots.ts). A limit may have a million, and the build cannot be spread over turns. It
- * therefore takes linear time, and creates no string or object for a slot.
+ * The slots (one key per allowed call) that a rate limit had when its index was built (slots.ts). A limit may have a million, and the build
+ * cannot pause. It therefore takes linear time, and creates no string or object for a slot.
  */
 import { countBelow } from '../model/search.js';
 import type { RecordReader } from './record.js';
 import type { Version, Versions } from './versions.js';
 
-/** Digits of the largest safe integer. Parsing a longer number would take time that no bound counts. */
+/** Digits of the largest safe integer. Parsing a longer number would cost time that no work limit accounts for. */
 export const DIGITS_MAX = 16;
 const GONE = -1;
 
 export class FoundSlots {
   /** Number of slots that have not been removed. */
   size: number;
-  /** In ascending order. */
+  /** The slot numbers, in ascending order. */
   readonly numbers: readonly number[];
-  /** Each slot's last write. */
+  /** The revision and operation index of each slot's last write. */
   readonly #revisions: number[];
   readonly #orders: number[];
-  /** A tournament tree. Its second half has the position of each slot, or GONE. Any other item `at` is the older of `2 * at` and `2 * at + 1`. */
+  /** A tournament tree. Its second half has each slot's index, or REMOVED. Any other item `i` is the older of `2i` and `2i + 1`. */
   readonly #winners: number[];
 
   /** `heads` has the version of each slot in `numbers`. */
@@ -72,17 +72,17 @@ export class FoundSlots {
   }
 }
 
-/** Returns the number that follows the prefix in a version's key, or undefined if the key is no slot. */
+/** Returns the number that follows the prefix in a version's key, or undefined if the key is not a rate limit's slot. */
 export function slotNumber(versions: Versions, head: Version, prefixBytes: number): number | undefined {
   const key = versions.keyHandle(head);
   return versions.keys.length(key) - prefixBytes > DIGITS_MAX ? undefined : versions.keys.numberFrom(key, prefixBytes);
 }
 
-/** Collects the slots among a limit's keys, which must come in key order. Numbers with equally many digits then ascend, so nothing is sorted. */
+/** Collects a rate limit's slots from keys in key order. Numbers with equally many digits then ascend, so no sort is needed. */
 export class SlotFinder {
   readonly #record: RecordReader;
   readonly #prefixBytes: number;
-  /** Both by the number of digits. */
+  /** The slots' numbers and newest versions, grouped by the number of digits. */
   readonly #numbers: number[][] = [];
   readonly #heads: Version[][] = [];
 

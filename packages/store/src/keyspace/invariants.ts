@@ -18,7 +18,7 @@ interface Account {
   readonly versions: Version[];
 }
 
-/** Throws an Error that names the first broken invariant. `removed` lists the tombstones that wait outside the tree. */
+/** Throws an Error that names the first broken invariant. `removed` lists the tombstones that have left the tree but are not freed yet. */
 export function checkKeyspace(
   keyspace: Keyspace,
   revision: number,
@@ -113,7 +113,7 @@ function checkChain(key: Key, head: Version, revision: number, compactRevision: 
   let newer = head;
   for (let version = versions.previous(head); version !== NO_VERSION; version = versions.previous(version)) {
     const newerBy = versions.modRevision(newer) - versions.modRevision(version);
-    // The sweep may have left a gap between two compacted versions.
+    // Garbage collection may have freed the versions between two compacted versions.
     const mayHaveGap = versions.modRevision(version) < compactRevision;
     const inTurns = mayHaveGap || isTombstone(newer) !== isTombstone(version);
     assert(newerBy > 0 || (newerBy === 0 && inTurns), 'a chain goes from new to old');

@@ -31,7 +31,7 @@ const DIGIT_ZERO = 0x30;
 
 class Page {
   readonly number: number;
-  /** Length of every key in this page, or STRINGS. */
+  /** Length of every key in this page, or STRING_PAGE. */
   readonly keyBytes: number;
   readonly slots: number;
   /** Kept beside `bytes`, because reading `bytes.buffer` calls into C++. */

@@ -45,8 +45,8 @@ export class Keyspace {
   /** Record reader shared by all callers. Each read overwrites the previous result. */
   readonly record: RecordReader;
   /**
-   * A second record reader, used only by bury() to write the tombstones of lazy deletions. bury() needs its own reader, because it can run
-   * while the shared reader is in use.
+   * A second record reader, used only by createLazyTombstone() to write the tombstones of lazy deletions. createLazyTombstone() needs its
+   * own reader, because it can run while the shared reader is in use.
    */
   readonly #buried: RecordReader;
   /** Estimated memory of keys, values and history, in bytes. */
@@ -54,12 +54,12 @@ export class Keyspace {
   /** The part of `bytes` for history: old versions and deleted keys. */
   historyBytes = 0;
   /**
-   * Total bytes that the tombstones of lazy deletions (see bury()) have added to the memory estimate. They are counted separately, because
-   * rolling back a transaction must not remove them from the estimate.
+   * Total bytes that the tombstones of lazy deletions (see createLazyTombstone()) have added to the memory estimate. They are counted
+   * separately, because rolling back a transaction must not remove them from the estimate.
    */
   chargedBytes = 0;
   chargedHistoryBytes = 0;
-  /** Bytes of work so far that the length of the commands does not show (cost.ts). */
+  /** Total work of commands beyond reading them, expressed as equivalent bytes of log (cost.ts). */
   workBytes = 0;
   /** Estimated bytes of all puts so far. This count only grows. */
   writtenBytes = 0;
@@ -71,14 +71,14 @@ export class Keyspace {
     lazyDeletions: () => this.leases.lazyDeletions,
     keysOf: (lease, isSkipped) => {
       const count = (key: Key): void => {
-        // The name of a marker is parsed.
+        // An idempotency marker costs extra, because the check parses its name.
         this.workBytes += PERMISSION_WORK_BYTES + (key.startsWith(MARKERS) ? key.length : 0);
       };
       if (this.leases.expandAt === undefined) return this.leases.visitKeys(lease, count, isSkipped);
       return this.leases.visitKeys(lease, count, (range) => isSkipped?.(range) === true || this.#isDeleted(range));
     },
   };
-  /** Bytes of all history that the sweep has freed. */
+  /** Total bytes of history that garbage collection has freed. */
   #freedBytes = 0;
   readonly compareValues: typeof compareBytes;
   /** See Platform.heapBytes. */
@@ -152,8 +152,8 @@ export class Keyspace {
   }
 
   /**
-   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.left`). Call this after every
-   * command, so that empty leases do not accumulate.
+   * Ends each lease that was created for a key's TTL and lost its last key in this command (see `leases.detachedFrom`). Call this after
+   * every command, so that empty leases do not accumulate.
    *
    * Exception: a lease that a range deletion has emptied is not ended. Members detach the keys of a large range at different speeds, so
    * they would disagree on when the lease ends. The leader ends such a lease with a command instead (Control.abandoned()).
@@ -170,7 +170,7 @@ export class Keyspace {
 
   /**
    * Whether the lease holds a live key other than `except`. A key that a lazy range deletion has deleted stays attached until it is looked
-   * up, so runs of such keys are skipped. The answer is the same however far the sweep has come.
+   * up, so runs of such keys are skipped. The result does not depend on the progress of garbage collection.
    */
   holdsLiveKey(lease: LeaseId, except?: Key): boolean {
     for (const key of this.leases.keysNow(lease).except(this.#isDeleted)) {
@@ -203,7 +203,7 @@ export class Keyspace {
     return this.versions.addTombstone(key, revision, order, head);
   }
 
-  /** Undoes bury(), for a tombstone that is no longer in the tree. */
+  /** Undoes createLazyTombstone(), for a tombstone that is no longer in the tree. */
   unbury(tombstone: Version): void {
     const key = this.versions.keyHandle(tombstone);
     this.#buried.read(this.versions.previous(tombstone));
@@ -223,7 +223,7 @@ export class Keyspace {
     this.discard(undone);
   }
 
-  /** Like restore(), for a version that is no longer in the tree. */
+  /** Like undoChange(), for a version that is no longer in the tree. */
   discard(undone: Version): void {
     const head = this.versions.previous(undone);
     const [from, to] = [this.#leaseOf(undone), this.#leaseOf(head)];
@@ -304,7 +304,7 @@ export class Keyspace {
     const lease = this.#leaseOf(head);
     if (lease !== NO_LEASE) this.leases.rehandle(lease, old, key);
     const count = versions.setKey(head, key);
-    // The chain has all versions that a reader can reach, so the old slot is free at once.
+    // Every version that a reader can reach now points to the copy, so the old key can be freed at once.
     keys.free(old);
     return count;
   }
@@ -324,7 +324,7 @@ export class Keyspace {
     return this.leases.bytesAt(SINCE.lightKeyLeases) + Math.max(0, bytes - this.pins.bytes);
   }
 
-  /** A long key is returned as the store's own string, so that whoever keeps it does not keep a request's copy. */
+  /** A long key is returned as the store's own string, so that a retained result does not keep the request's copy in memory too. */
   keyValue(key: Key, version: Version): KeyValue {
     return this.record.keyValue(key.length > PACKED_BYTES_MAX ? this.versions.key(version) : key, version, false);
   }

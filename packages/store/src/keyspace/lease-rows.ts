@@ -2,10 +2,10 @@
  * Stores one row for each lease in typed arrays, in grant order, and finds a row by its lease id.
  *
  * Rows are appended to the last block of a list. Two neighbouring blocks are merged as soon as their rows fit into one, so the blocks stay
- * more than half full whichever leases last. A merge gives rows new numbers: a Row is valid only until the next add() or remove().
+ * more than half full whichever leases remain. A merge gives rows new numbers: a Row is valid only until the next add() or remove().
  *
- * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its terms and extras before the first change that
- * follows a freeze().
+ * A frozen view shares the blocks' arrays. Ids are never overwritten, and a block copies its `times` and `extras` before the first change
+ * that follows a freeze().
  */
 import { assert } from '@quorate/common/assert';
 import { HashIndex } from '../bytes/hash-index.js';
@@ -29,7 +29,10 @@ export const KEYS_FIELD = 2;
 export const DEADLINE_POSITION_FIELD = 3;
 export const ABANDONED_POSITION_FIELD = 4;
 
-/** A row's terms. TTL is the milliseconds of a key lease, the negated seconds of a granted lease, and 0 in a slot without a lease. */
+/**
+ * Layout of a row's times. TTL is positive milliseconds for a lease created by a put with a TTL, negated seconds for a granted lease, and 0
+ * in an unused slot.
+ */
 const ROW_TERMS = 2;
 const DEADLINE = 0;
 const TTL = 1;
@@ -58,7 +61,7 @@ class Block<Extra extends Owned> implements Content {
   /** Number of slots that have had a lease. */
   used = 0;
   live = 0;
-  /** Number of freeze() calls at the time when `terms` and `extras` were created. */
+  /** Copy-on-write generation: the number of freeze() calls when `times` and `extras` were created. */
   edition: number;
   previous: Block<Extra> | undefined = undefined;
   next: Block<Extra> | undefined = undefined;
@@ -98,7 +101,7 @@ function hashOf(low: number, high: number, seed: number): number {
   return mix(low ^ mix(high ^ seed));
 }
 
-/** The leases of one moment, in grant order. */
+/** A point-in-time view of all leases, in grant order. */
 export class FrozenGrants {
   readonly size: number;
   readonly #blocks: readonly Content[];
@@ -126,13 +129,13 @@ export class LeaseRows<Extra extends Owned = Owned> {
   /** The block that receives new rows. It is never merged, or a lease that comes and goes could cause a merge each time. */
   #last: Block<Extra> | undefined;
   readonly #byId: HashIndex = new HashIndex();
-  /** Whether a row has the id that is in HALVES. */
+  /** Whether a row has the id that is in ID_HALVES. */
   readonly #hasId = (row: Row): boolean =>
     this.field(row, ID_LOW) === HALVES[0] && this.field(row, ID_HIGH) === HALVES[1];
   #edition = 0;
   size = 0;
 
-  /** Calls `moved` with the new number of each row that a merge has moved. */
+  /** Calls `onMoved` with the new number of each row that a merge has moved. */
   constructor({ hashSeed = 0 }: Platform, moved: (row: Row) => void = () => {}) {
     this.#seed = hashSeed;
     this.#moved = moved;
@@ -145,7 +148,7 @@ export class LeaseRows<Extra extends Owned = Owned> {
     return this.#byId.find(hashOf(HALVES[0] as number, HALVES[1] as number, this.#seed), this.#hasId);
   }
 
-  /** Adds a lease with a new id. The row's fields are 0, and the lease's user is that of the extra which the caller sets. */
+  /** Adds a lease with a new id. The row's fields are 0, and the caller stores the lease's user with setExtra(). */
   add(info: LeaseInfo): Row {
     const block = this.#last === undefined || this.#last.used === BLOCK_ROWS ? this.#append() : this.#last;
     const row = this.#take(block);
@@ -158,7 +161,7 @@ export class LeaseRows<Extra extends Owned = Owned> {
     return row;
   }
 
-  /** Removes a row that has no extra. */
+  /** Removes a row. The caller must have deleted the row's extra object, if any. */
   remove(row: Row): void {
     const block = this.#blockOf(row);
     this.#byId.remove(this.#hashOf(row), row);

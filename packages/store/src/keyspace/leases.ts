@@ -33,18 +33,21 @@ import { SortedKeys } from './sorted-keys.js';
 
 /** Longest time to live, in seconds [E27]. */
 export const LEASE_TTL_SECONDS_MAX = 9_000_000_000;
-/** Maximum number of leases that count (LeaseTable.countedAt()). */
+/** Maximum number of leases. LeaseTable.countForLimit() says which leases count. */
 export const LEASES_MAX = 1_000_000;
 
-/** Estimated memory per lease that is not packed and per key attached to it, in bytes. */
+/** Estimated bytes per lease that has a KeySet, and per key attached to such a lease. */
 export const LEASE_OVERHEAD_BYTES = 384;
 export const ATTACHMENT_OVERHEAD_BYTES = 24;
-/** Most memory of a packed lease, in bytes: 72 in a block that is half empty, 12 in its heap, 27 in the index of ids, and the block's objects. */
+/**
+ * Maximum bytes of a packed lease (a row without a KeySet): 72 in a block that is half empty, 12 in its heap, 27 in the index of ids, and
+ * the block's objects.
+ */
 export const PACKED_LEASE_BYTES = 116;
 /** The part of PACKED_LEASE_BYTES that is on the heap. */
 export const PACKED_LEASE_HEAP_BYTES = 8;
 
-/** A list may have one lease for so many bytes of the heap's limit. Its objects then take about a quarter of the heap. */
+/** A listing may return one lease per this many bytes of the heap limit. Its objects then take about a quarter of the heap. */
 const HEAP_BYTES_PER_LISTED = 1000;
 
 /** No key has this handle. */
@@ -55,13 +58,13 @@ type AttachedKeys = Omit<SortedKeys, 'add' | 'delete' | 'clear'>;
 
 const NO_KEYS: AttachedKeys = new SortedKeys();
 
-/** The keys of a lease that is not packed. */
+/** The keys of a granted lease, or of a key TTL's lease that has several keys. */
 class KeySet {
   readonly keys: SortedKeys = new SortedKeys();
   readonly user: string | undefined;
   /** Total length of the keys that are short. The key table keeps such keys outside the heap, so the set holds its own copy. */
   copiedBytes = 0;
-  /** Present once a lease that a user has asked for has had a marker of `once`. */
+  /** Memory usage of the lease's idempotency markers (`once`). Set when a user's lease gets its first marker. */
   markers: MarkerAccount | undefined;
 
   constructor(user: string | undefined) {
@@ -75,22 +78,22 @@ export class LeaseTable {
   readonly #rows: LeaseRows<KeySet>;
   readonly #granted: RowHeap;
   readonly #ofKeys: RowHeap;
-  /** The key leases that have no key. They all have priority 0, so each change takes O(1). */
+  /** Leases that were created for a key's TTL and have no key left. They all have priority 0, so each change takes O(1). */
   readonly #abandoned: RowHeap;
-  /** Each user who has leases, and their number. All leases of a user share the string in `user`. */
+  /** The lease count and marker memory of each user who has leases. All leases of a user share the string in `user`. */
   readonly #holders: Map<string, { readonly user: string; leases: number; readonly markers: MarkerUse }> = new Map();
   /** Number of KeySets, of their keys, and the sum of their `copiedBytes`. */
   readonly #sets = { count: 0, keys: 0, copiedBytes: 0 };
-  /** Number of keys of packed leases, and the total length of the short ones. */
+  /** Number of keys whose lease is packed (has no KeySet), and the total length of the short ones. */
   readonly #packed = { keys: 0, shortBytes: 0 };
-  /** Number of leases that this object has been given. Members differ in it. */
+  /** Total number of leases added to this table. Not replicated, so it differs between members. */
   grants = 0;
   /**
    * Callback that detaches a key from its lease if a lazy range deletion (lazy-deletion.ts) has deleted the key. Undefined while no such
    * deletion is pending.
    */
   expandAt: ((key: Key) => void) | undefined;
-  /** Number of lazy range deletions so far. Members differ in it. */
+  /** Number of lazy range deletions so far. Not replicated, so it differs between members. */
   lazyDeletions = 0;
   /**
    * Leases from which the current command has detached a key. Lists only the leases that the store created itself, for puts with `ttlMs`.
@@ -119,7 +122,7 @@ export class LeaseTable {
     return clusterVersion < SINCE.lightKeyLeases ? this.size : this.#granted.size;
   }
 
-  /** Returns the bytes that are charged to the quota. Earlier cluster versions charge what their releases, which pack nothing, need. */
+  /** Returns the bytes charged to the quota. Earlier cluster versions charge more: their releases keep an object per lease. */
   bytesAt(clusterVersion: number): number {
     return this.#charge(clusterVersion, PACKED_LEASE_BYTES);
   }
@@ -196,7 +199,7 @@ export class LeaseTable {
     return first === undefined ? undefined : { key: first, rangeEnd: `${last}\0` };
   }
 
-  /** Yields the leases that a list shows. A long list omits the key leases, because no quota has kept room on the heap for their objects. */
+  /** Yields the leases for a listing. A long listing omits the leases of key TTLs, because the quota reserves no heap for their objects. */
   *listed(): Generator<LeaseInfo, void> {
     if (this.size > this.#listedMax) yield* this.due(Infinity, -Infinity, Infinity);
     else for (const row of this.#rows) yield this.#rows.info(row);
@@ -217,13 +220,13 @@ export class LeaseTable {
     return this.#granted.lowest;
   }
 
-  /** Earliest deadline of a key lease, in key time. Infinity without such leases. */
+  /** Earliest deadline among the leases of key TTLs, in key time (control.ts). Infinity without such leases. */
   get nextOfKeyMs(): number {
     return this.#ofKeys.lowest;
   }
 
   /**
-   * Returns granted leases that have expired by `timeMs`, and key leases that have expired by `keyTimeMs`, in no particular order.
+   * Returns granted leases that have expired by `timeMs`, and leases of key TTLs that have expired by `keyTimeMs`, in no particular order.
    *
    * `max` limits the size of the result: each lease counts as one, plus one for each of its keys. A limited result has at least one lease,
    * but not necessarily the leases that expired first.
@@ -249,17 +252,17 @@ export class LeaseTable {
     return found;
   }
 
-  /** Returns the number of leases that `user` has asked for. */
+  /** Returns the number of leases granted to `user`. */
   countOf(user: string): number {
     return this.#holders.get(user)?.leases ?? 0;
   }
 
-  /** Returns the memory of the markers on the leases that `user` has asked for. */
+  /** Returns the memory usage of the idempotency markers (`once`) on the leases granted to `user`. */
   markersOf(user: string): Readonly<MarkerUse> {
     return this.#holders.get(user)?.markers ?? { bytes: 0, heapBytes: 0 };
   }
 
-  /** Returns the account in which a key of this set counts, if there is one. */
+  /** Returns the lease's usage tracker if `key` is an idempotency marker and the lease has a user. */
   #accountOf(set: KeySet, key: Key): MarkerAccount | undefined {
     if (set.user === undefined || !key.startsWith(MARKERS)) return undefined;
     set.markers ??= new MarkerAccount(this.markersOf(set.user));
@@ -318,7 +321,7 @@ export class LeaseTable {
     }
     set.markers?.clear();
     this.#dropSet(row, set);
-    // A frozen view may keep the set for its user.
+    // Release the keys, because a frozen view may still reference the set for its `user` field.
     set.keys.clear();
     this.#rows.setField(row, KEYS_FIELD, NO_KEY);
     if (this.#rows.isOfKey(row)) this.#abandoned.add(row, 0);
@@ -395,7 +398,7 @@ export class LeaseTable {
     this.#countPacked(this.#handleIn(row), 1);
   }
 
-  /** Gives a packed lease a KeySet with its key. */
+  /** Moves the only key of a packed lease from its row into a new KeySet. */
   #promote(row: Row): KeySet {
     const set = this.#addSet(row, undefined);
     this.#countPacked(this.#handleIn(row), -1);
@@ -437,12 +440,12 @@ export class LeaseTable {
     this.#packed.shortBytes += sign * shortBytesOf(this.#keys.length(key));
   }
 
-  /** Adds a handle to the XOR in the row, or takes it out. */
+  /** The row stores the XOR of its keys' handles, so this call either adds or removes a handle. */
   #toggle(row: Row, handle: number): void {
     this.#rows.setField(row, KEYS_FIELD, this.#handleIn(row) ^ handle);
   }
 
-  /** The key of a packed lease, or NO_KEY. */
+  /** The XOR of the lease's key handles: the key itself if there is only one, or NO_KEY if there is none. */
   #handleIn(row: Row): KeyHandle {
     return this.#rows.field(row, KEYS_FIELD) as KeyHandle;
   }

@@ -1,14 +1,14 @@
 /**
- * Counts the memory that each user's markers of `once` take. A marker belongs to the user who asked for its lease.
+ * Counts the memory that each user's idempotency markers (`once`) take. A marker belongs to the user who asked for its lease.
  *
- * The account follows from the store's state, so every member has it, also after loading a snapshot. It may still include markers that a
- * range deletion has not detached yet. Members therefore differ, and the account must never affect a command's result.
+ * The count follows from the store's state, so every member has it, also after loading a snapshot. It may still include markers that a
+ * range deletion has not detached yet. Members therefore differ, and the count must never affect a command's result.
  */
 import type { Key } from '../model/types.js';
 
 export const MARKERS = 'quorate/once/';
 
-/** Approximate memory of a marker with a small value, without its key. */
+/** Approximate memory of an idempotency marker with a small value, without its key. */
 const MARKER_BYTES = 128;
 /** The part of MARKER_BYTES that is on the heap. */
 const MARKER_HEAP_BYTES = 64;
@@ -25,7 +25,7 @@ export function markerUseOf(key: Key, recordBytes: number): MarkerUse {
   return { bytes: MARKER_BYTES + key.length + largeBytes, heapBytes: MARKER_HEAP_BYTES + key.length };
 }
 
-/** The markers of one lease. Each change also goes to `total`, which all leases of the user share. */
+/** Tracks the memory of one lease's idempotency markers. Each change also updates `total`, which all leases of the user share. */
 export class MarkerAccount {
   readonly #total: MarkerUse;
   readonly #own: MarkerUse = { bytes: 0, heapBytes: 0 };

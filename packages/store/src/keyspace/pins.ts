@@ -8,7 +8,7 @@ export class Pins {
   bytes = 0;
   /** The part of `bytes` that is on the JavaScript heap. */
   heapBytes = 0;
-  /** Bytes of the compacted part of the index of changes, which held histories keep. Not part of `bytes`. */
+  /** Bytes of compacted entries that the change index retains for readers. Not part of `bytes`. */
   indexBytes = 0;
   /** Two integers for each row of the table of versions: the row's part of `bytes` and of `heapBytes`. Grouped in pages, on demand. */
   #pages: (Int32Array | undefined)[] = [];

@@ -1,5 +1,6 @@
 /**
- * The registry of readers: everything that reads the store over several turns, such as a list, a snapshot, a hash or a delayed watch.
+ * The registry of readers: everything that reads the store over several turns of the main loop, such as a list, a snapshot, a hash or a
+ * delayed watch.
  *
  * Each reader states the revisions that it can read. The sweep (compaction.ts) frees every compacted version that none of them can read,
  * and pins the others (pins.ts). Pinned versions do not count towards the quota. They have a limit of their own, and one rule enforces it:
@@ -25,15 +26,17 @@ export interface Reader {
   from: number;
   /** Last revision that the reader can read; Infinity if the reader follows new revisions. */
   readonly to: number;
-  /** Callback for an abort, after which the owner must not read. A reader without this callback is never aborted. */
+  /** Callback for an abort, after which the reader must not be used. A reader without this callback is never aborted. */
   onAbort: (() => void) | undefined;
-  /** Whether the reader was due to be aborted. A reader that cannot be aborted should then finish as fast as it can. */
+  /**
+   * Whether the store has tried to abort the reader to free memory. A reader that cannot be aborted should then finish as fast as it can.
+   */
   isOverLimit: boolean;
   /** Ends the reader. A second call does nothing. */
   release(): void;
 }
 
-/** The store's figures at the time when a reader began. */
+/** The store's counters at the time when a reader was opened. */
 interface Begun {
   readonly number: number;
   /** Bytes of all the versions that the reader can read. */
@@ -55,7 +58,7 @@ interface Cost {
 export class Readers {
   /** Returns the current limits, which may depend on the store's size. */
   limits: () => ReaderLimits;
-  /** Number of readers that have ever begun. */
+  /** Total number of readers ever opened. */
   begunTotal = 0;
   readonly #keyspace: Keyspace;
   readonly #onLeft: (from: number) => void;
@@ -64,7 +67,7 @@ export class Readers {
   /** The readers' first and last revisions, each sorted; undefined after a change. */
   #bounds: { readonly froms: Float64Array; readonly tos: Float64Array } | undefined;
 
-  /** `onLeft` is called when a reader stops reading the revision `from`. */
+  /** `onReleased` is called when a reader stops reading the revision `from`. */
   constructor(keyspace: Keyspace, bytesMax: number | undefined, onLeft: (from: number) => void) {
     this.#keyspace = keyspace;
     this.limits = () => ({ bytes: bytesMax ?? BYTES_MAX_DEFAULT, heapBytes: Number.POSITIVE_INFINITY });
@@ -75,7 +78,7 @@ export class Readers {
     return this.#readers.size;
   }
 
-  /** The first revision that the index of changes must keep. Only readers that follow new revisions use that index. */
+  /** The first revision that the index of changes must keep. Only readers without an end revision use that index. */
   firstIndexed(compactRevision: number): number {
     let first = compactRevision;
     for (const { from, to } of this.#readers.keys()) if (to === Number.POSITIVE_INFINITY) first = Math.min(first, from);
@@ -127,7 +130,7 @@ export class Readers {
     return begun > countBelow(tos.length, (at) => (tos[at] as number) < first);
   }
 
-  /** Whether one of the first `begunTotal` readers is still open and has reached `revision`. */
+  /** Whether one of the first `openedTotal` readers is still open and has reached `revision`. */
   hasReached(revision: number, begunTotal: number): boolean {
     for (const [{ to }, { number }] of this.#readers) {
       if (number > begunTotal) break;
@@ -145,7 +148,8 @@ export class Readers {
     const costs = this.#costs(compactRevision);
     let pinnedBytes = costs.reduce((sum, cost) => sum + cost.pinnedBytes, 0);
     let treeBytes = costs.reduce((sum, cost) => sum + cost.treeBytes, 0);
-    // The pins are exact, but fall only with the next sweep. The sum of the costs falls at once, but counts shared versions repeatedly.
+    // Use the lower of two estimates. `pins` is exact, but drops only at the next garbage collection pass. The sum of the readers' costs
+    // drops at once, but counts shared versions repeatedly.
     const isOver = (): boolean =>
       Math.min(pins.bytes + pins.indexBytes, pinnedBytes) + treeBytes > limits.bytes ||
       Math.min(pins.heapBytes, pinnedBytes) + treeBytes > limits.heapBytes;

@@ -21,7 +21,7 @@ import { NO_VERSION, type Version, type Versions } from './versions.js';
 export const CHUNK_CHANGES = 1024;
 /** Estimated bytes per change. An entry takes 8 bytes, and building the index from a snapshot takes about twice as much. */
 export const CHANGE_BYTES = 16;
-/** Estimated heap bytes of a lazy deletion, with the marks that it has until the sweep. */
+/** Estimated heap bytes of a lazy deletion, including its marks on tree nodes, which stay until its tombstones are written. */
 export const DELETION_HEAP_BYTES = 1_200;
 
 /** Maximum difference between a change's revision and the first revision in its chunk. */

@@ -56,7 +56,7 @@ export class Slabs {
   readonly byNumber: Slab[] = [NO_SLAB];
   readonly #freeNumbers: number[] = [];
   #current: Slab = NO_SLAB;
-  /** Preallocated buffers for full-size slabs: see expect(). */
+  /** Preallocated buffers for full-size slabs: see preallocate(). */
   #spare: Uint8Array[] = [];
   /** Bytes allocated for slabs of other sizes, for which no preallocated buffer has been released yet. */
   #unmatchedBytes = 0;
@@ -83,7 +83,7 @@ export class Slabs {
     }
   }
 
-  /** Releases the unused buffers that expect() preallocated, except for `keptBytes` of them. */
+  /** Releases the unused buffers that preallocate() created, except for `keptBytes` of them. */
   endExpecting(keptBytes: number): void {
     this.#spare.splice(Math.floor(keptBytes / this.slabBytes));
   }

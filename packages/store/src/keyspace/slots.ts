@@ -1,9 +1,9 @@
 /**
  * Finds the slots of a rate limit without visiting them all.
  *
- * A slot is a key that consists of the limit's prefix and a number. The keys are the only state: clients without this operation read and
- * write the same keys, and snapshots contain nothing else. A SlotIndex is derived from the keys, and answers the same whether it was just
- * built or has followed many writes. Members may therefore keep different indexes.
+ * A slot records one allowed call in a sliding window. Its key consists of the limit's prefix and a number. The keys are the only state:
+ * clients without this operation read and write the same keys, and snapshots contain nothing else. A SlotIndex is derived from the keys,
+ * and gives the same results whether it was just built or has followed many writes. Members may therefore keep different indexes.
  *
  * A limit with few keys gets a new index for each check. Any other limit keeps its index, so that a check takes O(log n).
  */
@@ -15,29 +15,31 @@ import type { RecordReader } from './record.js';
 import { rank, type Tree } from './tree.js';
 import { isTombstone, NO_VERSION, type Version } from './versions.js';
 
-/** Only limits below this prefix keep an index, so that other writes need not look for one. */
+/** Only rate limits under this prefix have a cached index, so that other writes need not look for one. */
 export const LIMITS_PREFIX = 'quorate/limits/';
 /** '0' is the character after '/'. */
 const LIMITS_END = `${LIMITS_PREFIX.slice(0, -1)}0`;
-/** Most keys that a check visits instead of keeping an index. */
+/** A rate limit with at most this many keys is scanned on each check instead of caching an index. */
 const VISITED_MAX = 8;
-/** Most keys that the leader visits for a check that it has not proposed yet. That work is not spread over turns. */
+/** Maximum number of keys that the leader visits to pre-check a rate limit before proposing the command. That work cannot pause. */
 const EARLY_VISITS_MAX = 64;
-/** Maximum number of kept indexes. Beyond it all are dropped, and the next checks build those that they need. */
+/** Maximum number of cached indexes. Beyond it all are dropped, and the next checks build those that they need. */
 const INDEXES_MAX = 131_072;
 /**
- * Bytes of the indexes that are kept because of other limits' keys, without their slots. Beyond it those are dropped. No stored key pays for
- * such an index, and a refused check builds one too.
+ * Maximum bytes, excluding slots, of the indexes that are cached only because other rate limits' keys crowd their range. Beyond it those
+ * indexes are dropped. No stored key accounts for such an index in the quota, and even a rejected check builds one.
  */
 const CROWDED_BYTES_MAX = 4 * 1024 * 1024;
-/** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_KEPT. */
+/** An index is dropped once it remembers this many free slots for each taken one, beyond FREE_SLOTS_ALLOWANCE. */
 const FREE_PER_TAKEN_MAX = 4;
 const FREE_KEPT = 64;
-/** Work of indexing one key, as bytes of a turn. Starting a build counts as VISITED_MAX keys. */
+/** Cost of indexing one key, in equivalent bytes of log (write/cost.ts). Starting a build counts as VISITED_MAX keys. */
 export const INDEXING_WORK_BYTES = 16;
-/** So many deleted keys take as long to pass as one live key. */
+/** Skipping this many deleted keys takes as long as visiting one live key. */
 const DELETED_PER_VISIT = 8;
-/** Most indexes that forget() looks at before it drops them all, because one transaction may call it thousands of times. */
+/**
+ * Maximum number of indexes that invalidate() examines before it drops them all, because one transaction may call it thousands of times.
+ */
 const SEARCHED_MAX = 2 * INDEXES_MAX;
 /** Estimated heap bytes of an index, and of each slot in it. */
 const INDEX_BYTES = 896;
@@ -49,7 +51,7 @@ export function slotRange(prefix: Key): KeyRange {
   return { key: `${prefix}0`, rangeEnd: `${prefix}:` };
 }
 
-/** Returns the number that follows the first `at` characters of a key, or undefined if the key is no slot. */
+/** Returns the number that follows the first `at` characters of a key, or undefined if the key is not a rate limit's slot. */
 function slotOf(key: Key, at: number): number | undefined {
   if (key.length - at > DIGITS_MAX) return undefined;
   const digits = key.slice(at);
@@ -61,7 +63,7 @@ export function mayKeepIndex(prefix: Key): boolean {
   return prefix.startsWith(LIMITS_PREFIX) && prefix.endsWith('/');
 }
 
-/** Whether a key is a slot of some limit. */
+/** Whether a key is a slot of a rate limit, which records one allowed call. */
 export function isSlot(key: Key): boolean {
   return key.startsWith(LIMITS_PREFIX) && slotOf(key, key.lastIndexOf('/') + 1) !== undefined;
 }
@@ -69,7 +71,7 @@ export function isSlot(key: Key): boolean {
 interface Slot {
   readonly number: number;
   isTaken: boolean;
-  /** The order of the last write for a taken slot, and `number` for a free one. */
+  /** Heap order: the sequence number of the last write for a taken slot, and `number` for a free one. */
   priority: number;
   heapIndex: number;
 }
@@ -79,9 +81,9 @@ const isBefore = (one: Slot, other: Slot): boolean => one.priority < other.prior
 export class SlotIndex {
   /** The slots that have not changed since the build. They are older than those in #taken. */
   readonly #found: FoundSlots;
-  /** Position of the first found slot that is not below #unused. */
+  /** Index in #initial.numbers of the first slot number that is at least #nextUnused. */
   #foundAt = 0;
-  /** All other taken slots, and all free slots below #unused. */
+  /** The taken slots that are not in #initial, and all free slots below #nextUnused. */
   readonly #slots = new Map<number, Slot>();
   readonly #taken = new Heap<Slot>(isBefore);
   readonly #free = new Heap<Slot>(isBefore);
@@ -89,7 +91,7 @@ export class SlotIndex {
   #writes = 0;
   /** True if the limit's range has so many other keys that building the index is costly, however few slots are taken. */
   isCrowded = false;
-  /** Whether other periods of the limit's name may have keys (limit-periods.ts). Undefined after a change of such a key. */
+  /** Cache of whether this rate limit's name may have keys for other periods (limit-periods.ts). Reset when such a key changes. */
   hasPeriods: boolean | undefined;
   /** The period of the oldest slot, once limit-periods.ts has read it. Undefined after a change of that slot. */
   periodMs: number | undefined;
@@ -161,32 +163,34 @@ interface SlotKeys {
 export class SlotIndexes {
   readonly #keys: SlotKeys;
   readonly #byPrefix = new Map<Key, SlotIndex>();
-  /** Estimated heap bytes of the kept indexes. */
+  /** Estimated heap bytes of the cached indexes. */
   bytes = 0;
-  /** The prefixes of crowded indexes, and their share of CROWDED_BYTES_MAX. Some of them may be gone already. */
+  /** The prefixes of the indexes with `isCrowded`, and their share of CROWDED_BYTES_MAX. Some of these indexes may already be dropped. */
   #crowded: Key[] = [];
   #crowdedBytes = 0;
   #searched = 0;
-  /** Undefined after a change below LIMITS_PREFIX. */
+  /** Cache for `keyCount`. Reset when a key under LIMITS_PREFIX changes. */
   #keyCount: number | undefined;
 
   constructor(keys: SlotKeys) {
     this.#keys = keys;
   }
 
-  /** Number of keys of all limits. */
+  /** Number of keys of all rate limits. */
   get keyCount(): number {
     const { tree, record } = this.#keys;
     this.#keyCount ??= rank(tree.root, record.versions, LIMITS_END) - rank(tree.root, record.versions, LIMITS_PREFIX);
     return this.#keyCount;
   }
 
-  /** The heap bytes that the quota counts. Any key of a limit may get into an index, and the check that builds one cannot be refused. */
+  /**
+   * The heap bytes that the quota counts. Any key of a rate limit may get into an index, and the check that builds one cannot be refused.
+   */
   get reservedBytes(): number {
     return Math.max(this.bytes, SLOT_BYTES * this.keyCount);
   }
 
-  /** Returns the index of a limit. It is valid until the next write. */
+  /** Returns the index of a rate limit. It is valid until the next write. */
   of(prefix: Key): SlotIndex {
     return this.#byPrefix.get(prefix) ?? (this.#build(prefix, Number.POSITIVE_INFINITY) as SlotIndex);
   }
@@ -200,7 +204,7 @@ export class SlotIndexes {
     return this.#byPrefix.get(prefix) ?? this.#build(prefix, EARLY_VISITS_MAX);
   }
 
-  /** Returns the version of some taken slot. Like atHand(), it gives up if the keys of longer names hide the slots of a limit without an index. */
+  /** Returns the version of any taken slot. Without a cached index, gives up after PRECHECK_VISITS_MAX keys of nested limits. */
   anySlot(prefix: Key): Version | undefined {
     const { tree, record } = this.#keys;
     const index = this.#byPrefix.get(prefix);
@@ -253,7 +257,7 @@ export class SlotIndexes {
     this.#byPrefix.delete(prefix);
   }
 
-  /** Call this for every change of a single key. An `undone` change cannot be followed, because it restores an earlier order. */
+  /** Call this for every change of a single key. An `undone` change drops the index, because a rollback restores an earlier write order. */
   changed(key: Key, change: 'written' | 'deleted' | 'undone'): void {
     if (!key.startsWith(LIMITS_PREFIX)) return;
     this.#keyCount = undefined;

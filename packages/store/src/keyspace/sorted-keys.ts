@@ -15,7 +15,7 @@ export class SortedKeys {
   /** Blocks in ascending order, none of them empty. */
   #blocks: Key[][] = [];
   size = 0;
-  /** See LeaseEdition. */
+  /** Modification counter: see LeaseKeysVersion. */
   changes = 0;
 
   get first(): Key | undefined {
@@ -83,7 +83,7 @@ export class SortedKeys {
     for (const block of this.#blocks.slice()) yield* block;
   }
 
-  /** Like the iterator, but leaves out each run of keys whose range `isSkipped`. It halves the runs, so a few ranges take few calls. */
+  /** Yields the keys, except for runs whose range `isSkipped` accepts. Runs are bisected, so a few ranges take few calls. */
   except(isSkipped: (range: KeyRange) => boolean): Generator<Key, void> {
     const blocks = this.#blocks.slice();
     function* visit(from: number, end: number): Generator<Key, void> {

@@ -1,9 +1,8 @@
 /**
  * The ordered map from keys to their newest versions: a B+tree that can be frozen in O(1).
  *
- * Each node is tagged with the edition (generation number) in which it was created. freeze() returns the root and starts a new edition. A
- * write copies the older nodes on its path (copy-on-write) and modifies current nodes in place, so nothing is copied unless the tree is
- * frozen.
+ * Each node is tagged with the generation in which it was created. freeze() returns the root and starts a new generation. A write copies
+ * the older nodes on its path (copy-on-write) and modifies current nodes in place, so nothing is copied unless the tree is frozen.
  *
  *                     [ m ]                 inner: children[i] has the keys in [separators[i-1], separators[i])
  *                    /     \
@@ -51,7 +50,7 @@ export class Node {
   children: Node[] | undefined;
   /** The newest version of each key in a leaf. Empty in an inner node. */
   versions: Version[];
-  /** A deletion that has not been applied to this subtree yet. If this field is set, call opened() on the node before reading it. */
+  /** A deletion that has not been applied to this subtree yet. If this field is set, call materialize() on the node before reading it. */
   mark: DeletionMark | undefined;
 
   constructor(
@@ -222,8 +221,8 @@ export class Tree {
   }
 
   /**
-   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation (`edition`). New nodes
-   * must belong to that generation.
+   * Replaces the root with the result of `change`. The callback receives the current copy-on-write generation. New nodes must belong to
+   * that generation.
    */
   edit(change: (root: Node, edition: number) => Node): void {
     this.#top = change(opened(this.#top), this.#edition);
@@ -248,7 +247,7 @@ export class Tree {
       children = node.children;
     }
     this.#depth = depth;
-    // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison finds their place.
+    // Ascending keys, as in an import or a queue, follow the last located key at the end of its leaf. One comparison finds their position.
     const isAtEnd = node === this.#leaf && this.#index === node.versions.length - 1;
     this.#leaf = node;
     const index = isAtEnd

@@ -10,7 +10,8 @@
  * A key's versions are linked through `previous`, newest first. A read at revision r uses the first version at or below r. A version's
  * other fields are in its record (record.ts). A delete leaves a tombstone, which has no record and stores its `order` in the offset field.
  *
- * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in three ways:
+ * The store frees obsolete versions in a background pass called the sweep (compaction.ts). Only the sweep modifies a version, in three
+ * ways:
  *
  * - It moves the version's record to another slab.
  * - It moves the version's key to another page of the key table.
@@ -18,13 +19,13 @@
  *
  * **Freeing rows.** A freed row is reused, so a stale handle would refer to another version. Two callers free rows:
  *
- * - Keyspace.restore() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
+ * - Keyspace.undoChange() undoes a transaction and frees the versions that the transaction created. No other code can hold their handles.
  *   No sweep runs during a command, and the postponed reads of an undone transaction are dropped. Responses and events contain bytes
  *   rather than handles.
  * - The sweep frees versions that no reader can reach.
  *
- * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a registered
- * reader can read (readers.ts), of those in the change index, and of the version at which a sweep has paused.
+ * Code may keep a handle beyond one call only if the row cannot be freed meanwhile. That is true of the versions that a registered reader
+ * can read (readers.ts), of those in the change index, and of the version at which a sweep has paused.
  */
 import { assert } from '@quorate/common/assert';
 import type { Key } from '../model/types.js';
@@ -54,7 +55,7 @@ const KEY = 1;
 const SLAB = 2;
 const OFFSET = 3;
 const PREVIOUS = 4;
-/** Revisions from this one on do not fit into a row. The row then holds their low 31 bits and the sign bit, and Page.highs the rest. */
+/** Revisions from this one on overflow a row. The row holds their low 31 bits and the sign bit, and Page.revisionHighBits the rest. */
 const LARGE_REVISION = 2 ** 31;
 const NO_ROW = -1;
 

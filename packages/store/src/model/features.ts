@@ -19,9 +19,9 @@ export const SINCE = {
   keyRotation: 4,
   /** The user of a lease. */
   leaseUsers: 4,
-  /** The expiry of an abandoned lease before its deadline. */
+  /** Early expiry of a key TTL's lease that has lost all its keys. */
   abandonedLeases: 4,
-  /** Inherited permissions on the records of recipes. */
+  /** The internal keys of rate limits, schedules and `once` inherit permissions from the user's keys (auth/recipe-keys.ts). */
   recipePermissions: 4,
   /** The caller in a request to change the membership. */
   membershipCallers: 4,
@@ -29,25 +29,25 @@ export const SINCE = {
   barredMembers: 4,
   /** The proof of the join token in the handshake. */
   joinTokenProof: 4,
-  /** The list of data directories in a hello. */
+  /** The list of the members' data directory ids in the peer handshake. */
   directoryMarks: 4,
 
-  /** The frame that updates that list, and `listedAt` in its marks. */
+  /** The peer frame that updates the list of data directory ids, and the field `listedAt` in its entries. */
   directoryMarkUpdates: 5,
-  /** Dates in the log (DateMark), by which a key's TTL runs while no member does. */
+  /** Wall-clock time in the log (WallClockSync), so that a key's TTL also runs while the cluster is down. */
   dateMarks: 5,
-  /** Puts that take a slot of a rate limit. */
+  /** Puts that check a sliding-window rate limit. */
   slidingWindows: 5,
   /** Commands that may use the reserve above the quota. */
   quotaReserve: 5,
-  /** Inherited permissions on the records of queues. */
+  /** The internal keys of queues inherit permissions from the user's keys. */
   queuePermissions: 5,
   /** The frames in which members exchange reports. */
   reports: 5,
 
-  /** The timeline of a continuous backup. */
+  /** Continuous backup and its timeline (the cluster's history in that backup). */
   continuousBackup: 6,
-  /** The dates of revisions, and their entries in the log. */
+  /** The wall-clock times of revisions, and the log entries that record them. */
   revisionDates: 6,
   /** The comparison of the members' states. */
   memberChecks: 6,
@@ -62,11 +62,11 @@ export const SINCE = {
   /** Reports of a member's traffic. */
   trafficReports: 6,
 
-  /** Client sessions, and the ticket of a command. */
+  /** Client sessions, and the request id of a command. */
   sessions: 7,
-  /** Puts that take a token of a rate limit. */
+  /** Puts that check a token-bucket rate limit. */
   tokenBuckets: 7,
-  /** Key leases that only the quota limits, at the charge of PACKED_LEASE_BYTES. */
+  /** Leases of key TTLs no longer count towards LEASES_MAX, and take only PACKED_LEASE_BYTES of the quota. */
   lightKeyLeases: 7,
   /** The limit on the keys that applying one transaction scans. */
   scanLimit: 7,

@@ -1,7 +1,7 @@
-/** The settings of a store, and the prices of its work, in bytes of log (see write/cost.ts). */
+/** The settings of a store, and the CPU costs of its operations in equivalent bytes of log (see write/cost.ts). */
 
 export interface StoreOptions {
-  /** Enables SINCE.sharedKeyLeases at any cluster version. Only for a store that no other member must equal. */
+  /** Enables SINCE.sharedKeyLeases at any cluster version. Only for a store that is not replicated. */
   readonly sharesKeyLeases?: boolean;
   /** Size of each slab (a memory block for values), in bytes; default 1 MiB. It affects only memory layout. */
   readonly slabBytes?: number;
@@ -21,11 +21,13 @@ export interface StoreOptions {
   readonly markedKeysMin?: number;
 }
 
-/** Work for each key that a deletion removes one by one. */
+/** Cost of each key that a deletion removes individually, in equivalent bytes of log. */
 export const DELETE_WORK_BYTES = 64;
-/** Work for each tombstone of a lazy deletion. A later put of one key may write those of a whole leaf. */
+/**
+ * Cost of each tombstone of a lazy deletion, in equivalent bytes of log. A later put of one key may write the tombstones of a whole leaf.
+ */
 export const BURY_WORK_BYTES = 8;
-/** Work for each key that the comparison of a range visits. */
+/** Cost of each key that a range comparison visits, in equivalent bytes of log. */
 export const COMPARE_WORK_BYTES = 4;
-/** Work for each key of a lease that is checked for a permission. */
+/** Cost of checking the permission on one key of a lease, in equivalent bytes of log. */
 export const PERMISSION_WORK_BYTES = 16;

@@ -13,7 +13,7 @@ export interface Platform {
   readonly compare?: (left: Uint8Array, right: Uint8Array) => number;
   /** Allocates an uninitialised array: the caller must write every byte. Throws a RangeError unless `bytes` is a non-negative integer. */
   allocate(bytes: number): Uint8Array;
-  /** A 32-bit integer that clients cannot guess, so that they cannot choose ids with one hash. No result depends on it. */
+  /** A 32-bit integer that clients cannot guess, so that they cannot choose ids whose hashes collide. No result depends on it. */
   readonly hashSeed?: number;
   /** Limit of the JavaScript heap, if there is one. No result of a command depends on it. */
   readonly heapBytes?: number;

@@ -129,7 +129,7 @@ export interface RangeOperation extends KeyRange {
   readonly maxModRevision: number;
   readonly minCreateRevision: number;
   readonly maxCreateRevision: number;
-  /** Prefixes: the key `key` + X is left out if one of them + X exists. The log cannot hold this filter. @internal */
+  /** Exclusion prefixes: `key` + X is omitted if PREFIX + X exists for any of them. The log cannot encode this filter. @internal */
   readonly unlessUnder?: readonly Key[];
 }
 
@@ -169,7 +169,10 @@ export interface TxnOperation {
   readonly compares: readonly Compare[];
   readonly success: readonly Operation[];
   readonly failure: readonly Operation[];
-  /** Lets the write pass the `no-space` alarm; the leader bounds such writes. Counts only in the outermost transaction. Requires cluster version 5. */
+  /**
+   * Lets the write bypass the `no-space` alarm; the leader bounds such writes. Has effect only in the outermost transaction. Requires
+   * cluster version 5.
+   */
   readonly useReserve?: true;
 }
 
@@ -232,15 +235,15 @@ export interface LeaseExpireOperation {
   readonly kind: 'lease-expire';
   readonly leases: readonly LeaseId[];
   readonly timeMs: number;
-  /** Takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
+  /** A wall-clock update, which takes effect before the leases expire. Only the leader sets this field, from cluster version 5 on. */
   readonly date?: DateMark | undefined;
 }
 
-/** Relates cluster time to the date, so that the TTLs of keys also run while cluster time stands still. */
+/** Relates cluster time to wall-clock time, so that the TTLs of keys also run while cluster time is stopped. */
 export interface DateMark {
-  /** The date in milliseconds since 1970, less the cluster time at that date. 0 if the date is unknown. */
+  /** Wall-clock time in milliseconds since 1970, minus the cluster time at that moment. 0 if unknown. */
   readonly epochMs: number;
-  /** Milliseconds that have passed unseen by cluster time. Every key with a TTL loses that much time. */
+  /** Milliseconds that have passed while cluster time was stopped, as in an outage. Every key with a TTL loses that much time. */
   readonly skippedMs: number;
 }
 
@@ -288,7 +291,7 @@ export interface Command {
   readonly author?: Author | undefined;
   /** Cluster time in milliseconds, as in LeaseGrantOperation. Present only if the operation contains a put with a TTL. */
   readonly timeMs?: number | undefined;
-  /** Makes the store apply the command only once (write/sessions.ts). @internal */
+  /** The request id, which makes the store apply the command only once (write/sessions.ts). @internal */
   readonly ticket?: Ticket | undefined;
 }
 
@@ -375,7 +378,7 @@ export interface ErrorResponse {
   readonly code: StoreErrorCode;
   /** With `out-of-bounds`, the number of bounded increments before the refused one, in all branches of the command. */
   readonly position?: number;
-  /** Set if the error is recorded under the command's ticket, so that no other attempt at this write is ever applied. @internal */
+  /** Set if the error is recorded under the command's request id, so that no other attempt at this write is ever applied. @internal */
   readonly isFinal?: true;
 }
 
@@ -388,7 +391,7 @@ export type StoreErrorCode =
   | 'lease-not-found'
   | 'lease-exists'
   | 'lease-ttl-too-large'
-  /** The `no-space` alarm is active, the number of leases has reached its limit (LEASES_MAX), or rate limits their share of the quota. */
+  /** The `no-space` alarm is active, LEASES_MAX is reached, or rate limits have used up their share of the quota. */
   | 'no-space'
   /** The `corrupt` alarm is active. */
   | 'corrupt'
@@ -402,11 +405,13 @@ export type StoreErrorCode =
   | 'too-many-keys'
   /** The log entry holds no valid command. */
   | 'no-command'
-  /** The store does not know the ticket's session or number. This attempt was not applied, but an earlier one may have been. */
+  /**
+   * The store does not know the request id's session or sequence number. This attempt was not applied, but an earlier one may have been.
+   */
   | 'session-lost'
   /** An earlier attempt was applied, and its response was too large to keep. */
   | 'result-not-kept'
-  /** An increment would pass its bounds. */
+  /** An increment would exceed its bounds. */
   | 'out-of-bounds'
   | UpdateRefusal
   | AuthErrorCode;
@@ -433,22 +438,22 @@ export interface StoreEvent {
 
 /** Looks up the keys attached to leases. Renewing or revoking a lease requires write permission on all its keys. */
 export interface LeaseKeys {
-  /** May leave out the keys of any range that `isSkipped`. */
+  /** Returns the lease's keys. May omit the keys of any range for which `isSkipped` returns true. */
   keysOf(lease: LeaseId, isSkipped?: (range: KeyRange) => boolean): Iterable<Key>;
   /** Returns a range that covers all of the lease's keys and possibly other keys, or undefined if the lease has no keys. */
   span(lease: LeaseId): KeyRange | undefined;
   ids(): Iterable<LeaseId>;
   editionOf?(lease: LeaseId): LeaseEdition;
-  /** Number of lazy range deletions so far. They detach their keys later, so no edition shows them at once. */
+  /** Number of lazy range deletions so far. They detach their keys later, so a LeaseKeysVersion does not reflect them at once. */
   lazyDeletions?(): number;
 }
 
-/** A lease has the same keys while this object and its number of changes are the same. */
+/** A cache validator: a lease's keys are unchanged while this object's identity and its `changes` counter are unchanged. */
 export interface LeaseEdition {
   readonly changes: number;
 }
 
-/** Whether an operation may pass the `no-space` alarm. */
+/** Whether an operation may bypass the `no-space` alarm. */
 export function usesReserve(operation: Command['operation']): boolean {
   return (operation.kind === 'txn' || operation.kind === 'lease-grant') && operation.useReserve === true;
 }

@@ -6,8 +6,8 @@
  * deleted since then. The earlier count is the latest count, corrected by those keys. Each change is processed once, and each read
  * processes a bounded number of changes.
  *
- * After a million changes, that would take a thousand reads, each of which visits all remaining keys. So a page also leaves the count for the
- * page that follows it.
+ * After a million changes, that would take a thousand reads, each of which visits all remaining keys. So each page also caches the count
+ * for the next page.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { ChangeCursor } from '../keyspace/revision-index.js';
@@ -24,7 +24,7 @@ const KEYS_MAX = 1_000_000;
 const CHANGES_PER_READ = 10_000;
 /** Processing a key's creation or deletion costs about as much as processing this many other changes. */
 const COMPARISON_CHANGES = 10;
-/** Maximum number of remembered pages, and the length of the keys that name one. */
+/** Maximum number of cached page counts, and maximum length of their cache keys. */
 const PAGES_MAX = 256;
 const PAGE_NAME_MAX = 8192;
 

@@ -16,7 +16,7 @@ export interface LongAnswer {
   readonly response: Response;
   /**
    * The walk that returns the missing key-values, for `response` itself or for each nested response that lacks them. The walk of a range
-   * also gives its `count` and `more`. Call keep() on every walk before the store changes again, and release() when done.
+   * also gives its `count` and `more`. Call retain() on every walk before the store changes again, and release() when done.
    */
   readonly walks: ReadonlyMap<Response, RangeWalk>;
 }
@@ -48,7 +48,7 @@ function countBranch(branch: readonly Operation[]): number {
   return branch.reduce((sum, operation) => sum + countOperations(operation), 0);
 }
 
-/** The range reads of one command. Together they may take one slice of work; all further reads are postponed. */
+/** The range reads of one command. Together they may take SLICE_STEPS steps; all further reads are postponed. */
 export class CommandReads {
   readonly walks: Map<Response, RangeWalk> = new Map();
   readonly #walkNow: WalkNow;
@@ -72,12 +72,12 @@ export class CommandReads {
   }
 }
 
-/** The response of a range whose results a walk will return. */
+/** A placeholder response for a postponed range read, whose results a RangeWalk returns later. */
 export function unreadRange(revision: number): RangeResponse {
   return { kind: 'range', revision, keyValues: [], more: false, count: 0 };
 }
 
-/** Whether the response, or a response nested in it, lacks key-values. */
+/** Whether the response, or a response nested in it, still lacks the key-values of a postponed read. */
 export function isUnread(response: Response, walks: LongAnswer['walks']): boolean {
   return walks.has(response) || (response.kind === 'txn' && response.responses.some((one) => isUnread(one, walks)));
 }

@@ -2,9 +2,9 @@
  * Iterates over the results of a range request without allocating an object per result. Implements rules [E1] to [E6].
  *
  * Each step() visits one key or sorts one result, and `work` accumulates the cost. The caller can pause after any step. To resume in a
- * later event loop turn, call keep() in the turn that created the walk.
+ * later event loop turn, call retain() in the turn that created the walk.
  *
- * After keep(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort it: see `isGivenUp`.
+ * After retain(), the walk reads from a frozen view, as one of the store's readers (readers.ts). The store may abort it: see `isAborted`.
  *
  * The steps depend on the requested order:
  * - Key order, ascending or descending: visit keys until the limit is reached, then count the remaining keys.
@@ -23,13 +23,13 @@ import { Selection } from './selection.js';
 
 /** Maximum number of versions that one step skips while searching a key's history for the requested revision. */
 const VERSIONS_PER_STEP = 16;
-/** Work of finding one key from the root. */
+/** Cost of one tree lookup, in steps. */
 const LOOKUP_WORK = 3;
 /** Bytes of a key whose copy counts as one unit of work. */
 const BYTES_PER_WORK = 256;
-/** Most prefixes of the filter `unlessUnder` that count. The filter is only a hint, which etcd ignores altogether. */
+/** Maximum number of prefixes that the `unlessUnder` filter uses. The filter is only a hint, which etcd ignores altogether. */
 const TWIN_PREFIXES_MAX = 32;
-/** Longest key and prefix for which that filter holds, so that one step stays short. */
+/** Maximum length of a key or prefix to which the `unlessUnder` filter applies, so that one step stays short. */
 const TWIN_BYTES_MAX = 2048;
 /** Replaces an aborted walk's references to the store. #isCutShort guards every use of them. */
 const DROPPED = undefined as never;
@@ -300,7 +300,7 @@ export class RangeWalk {
   }
 }
 
-/** Adds the filter `unlessUnder` to a read that is no part of a transaction. A read of one key or of a past revision ignores it. */
+/** Adds the filter `unlessUnder` to a read that is not part of a transaction. A read of one key or of a past revision ignores it. */
 export function unlessUnder(
   operation: RangeOperation,
   prefixes: readonly Uint8Array[],

@@ -39,7 +39,9 @@ export function readRange(
   return { kind: 'range', revision: view.revision, keyValues, more: walk.more, count: walk.count };
 }
 
-/** Whether the read takes one search of the tree, as most do. An earlier revision of one key may lie behind a million versions. */
+/**
+ * Whether the read takes one search of the tree, as most do. Reading one key at an earlier revision may have to skip a million versions.
+ */
 export function isLookup({ rangeEnd, revision }: RangeOperation): boolean {
   return rangeEnd === undefined && revision <= 0;
 }

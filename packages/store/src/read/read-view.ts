@@ -34,7 +34,7 @@ export function countLatest(root: Node, versions: Versions, range: KeyRange): nu
 export function countEntries(root: Node, versions: Versions, range: KeyRange): number {
   const count = (from: Node, start: Key | undefined, end: Key | undefined): number => {
     if (from.live === 0) return 0;
-    // A node with a pending deletion has the same entries, so it need not be opened.
+    // A node with a pending deletion has the same entries, so the deletion need not be applied first.
     const { children, separators, versions: entries } = from;
     if (children === undefined) {
       const last = end === undefined ? entries.length : versions.lowerBound(entries, end);

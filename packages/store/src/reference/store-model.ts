@@ -414,7 +414,7 @@ class Run {
   /** Leases from which a put or a single-key delete has detached a key. */
   readonly left: Set<LeaseId> = new Set();
   readonly #putKeys = new Set<string>();
-  /** The id for a new lease that each of the command's puts gives. */
+  /** The lease id that each of the command's puts proposes for its TTL. */
   readonly #newLeases: LeaseId[] = [];
   #bounded: readonly Operation[] = [];
   readonly #model: StoreModel;
@@ -628,7 +628,7 @@ class Run {
       throw new Refusal('out-of-bounds', this.#bounded.indexOf(operation));
     const lease = this.#leaseOf(operation, before);
     if (before !== undefined && before.lease !== lease) this.left.add(before.lease);
-    // The map keeps its keys in the order of their last writes, which tells the oldest slot of a rate limit.
+    // The map keeps its keys in the order of their last writes, which identifies the oldest slot of a rate limit.
     this.state.delete(operation.key);
     this.state.set(operation.key, {
       value,

@@ -330,8 +330,8 @@ export class SnapshotChunks {
   }
 
   /**
-   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #large and
-   * returns undefined.
+   * Returns the next chunk of encoded entries. If the next item is the trailer or is too large for a chunk, stores the item in #largeItem
+   * and returns undefined.
    */
   #nextOfEntries(maxBytes: number, into: Uint8Array | undefined): Uint8Array | undefined {
     refuseReleased(this.#state);
@@ -422,7 +422,7 @@ export interface StoreHash {
  * revision. Members with equal data thus get the same hash, even if they have compacted at different revisions.
  *
  * If hashing takes more than one event loop turn, `state` must come from a frozen view. The view stays in memory until finish() or
- * giveUp() is called.
+ * release() is called.
  */
 export class StateHasher {
   readonly #platform: Platform;
@@ -497,7 +497,7 @@ export class FrozenStore {
     this.#content = { ...state, isReleased: () => this.#content === undefined };
   }
 
-  /** Gives the view another key for tokens. The store keeps its own. */
+  /** Replaces the token signing key in this view only. */
   replaceTokenKey(tokenKey: Uint8Array): void {
     const state = this.#state();
     this.#content = { ...state, control: { ...state.control, auth: { ...state.control.auth, tokenKey } } };

@@ -15,7 +15,7 @@ import type { PlainEntry, StateSink, VersionItem } from './state-reader.js';
 
 const EMPTY: Uint8Array = new Uint8Array(0);
 
-/** A StateSink that passes a snapshot's encoded entries to take(), and can compact them on the way. */
+/** A StateSink that passes a snapshot's encoded entries to emit(), and can compact them on the way. */
 abstract class EntrySink implements StateSink {
   revision = 1;
   compactRevision = 0;
@@ -121,7 +121,7 @@ export class StateCopy extends EntrySink {
   /** Receives the stream in pieces. Each piece is valid only during the call. */
   readonly #write: (piece: Uint8Array) => void;
   #checksum = 0;
-  /** Whether the original has the alarm CORRUPT, which is about members that the new cluster lacks. */
+  /** Whether the original has the CORRUPT alarm. The copy drops it, because it refers to members of the old cluster. */
   hadAlarm = false;
 
   constructor(platform: Platform, raiseBy: number, write: (piece: Uint8Array) => void) {

@@ -43,7 +43,7 @@ export interface PlainEntry {
 
 /** Receives a snapshot's items in stream order. Byte arrays and entries passed to a method are valid only during that call. */
 export interface StateSink {
-  /** Receives the header, encoded in source[start, end). `rights` is undefined if the snapshot has no auth section. */
+  /** Receives the header, encoded in source[start, end). `auth` is undefined if the snapshot has no auth section. */
   header(
     header: StateHeader,
     rights: LoadedPermissions | undefined,
@@ -110,8 +110,8 @@ export class StateReader {
   /** CRC-32 of all bytes that have arrived. */
   #checksum = 0;
   /**
-   * Buffer for a snapshot item that has only partly arrived. `#restEnd` is the number of bytes buffered so far. Parsing resumes when
-   * `#restEnd` reaches `#neededBytes`.
+   * Buffer for a snapshot item that has only partly arrived. `#partialEnd` is the number of bytes buffered so far. Parsing resumes when
+   * `#partialEnd` reaches `#neededBytes`.
    */
   #rest: Uint8Array = EMPTY;
   #restEnd = 0;

@@ -1,4 +1,4 @@
-/** Writes a snapshot stream (snapshot.ts) from data that is in no store. The writer checks nothing: a StateReader does. */
+/** Writes a snapshot stream (snapshot.ts) from external data, such as an etcd database. Validation is left to StateReader. */
 import { view } from '@quorate/common/byte-reader';
 import { INT64_BYTES, VARINT_BYTES_MAX, writeInt64, writeVarint } from '@quorate/common/integers';
 import {
@@ -39,7 +39,7 @@ export class StateWriter {
     this.#platform = platform;
   }
 
-  /** Begins a state whose time is 0. */
+  /** Writes the header, with cluster time 0. */
   header(header: Pick<StateHeader, 'revision' | 'compactRevision' | 'leases'>, auth: AuthState): void {
     const whole = { ...EMPTY_STATE, clusterVersion: SINCE.revisionDates, ...header };
     this.copy(encodeStateHeader(this.#platform, whole, auth, []));

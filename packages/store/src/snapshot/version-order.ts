@@ -1,6 +1,6 @@
 /**
  * Lists the versions of a frozen store in the order in which they were written: by revision, then by operation, then by key. The store's
- * own index of changes does not serve, because it is not frozen and lacks the versions from before the last compaction.
+ * own index of changes cannot be used, because it is not frozen and lacks the versions from before the last compaction.
  */
 import { Cursor, EVERY_KEY } from '../keyspace/cursor.js';
 import { RecordReader } from '../keyspace/record.js';
@@ -31,7 +31,7 @@ export class OrderedVersions {
     this.#places = places;
   }
 
-  /** The fields stay valid only until the store changes, because the sweep moves records. */
+  /** Loads a version into the fields. They are valid only until the store changes, because garbage collection moves records. */
   read(at: number): void {
     const { versions } = this.#state;
     const version = this.#versions[this.#places[at] as number] as Version;
@@ -49,7 +49,7 @@ export class OrderedVersions {
 
 /** Sorts the visible versions, and pauses after each slice of work. The view must not be released before the last use of the result. */
 export function* orderVersions(state: FrozenStoreState): Generator<void, OrderedVersions> {
-  // The first walk only counts, because growing the arrays would copy them within one slice.
+  // The first walk only counts, because growing the arrays would copy them without yielding.
   let count = 0;
   yield* walk(state, () => void count++);
   const versions = new Int32Array(count);
@@ -73,7 +73,10 @@ export function* orderVersions(state: FrozenStoreState): Generator<void, Ordered
   return new OrderedVersions(state, versions, places);
 }
 
-/** Sorts the indexes of `count` rows, outside the heap and with pauses. Each column comes with its largest value, and the last one counts most. */
+/**
+ * Radix-sorts the indexes of `count` rows off the heap, and yields periodically. Each column comes with its largest value. The last column
+ * is the most significant.
+ */
 export function* sortedPlaces(
   count: number,
   columns: readonly (readonly [values: Uint32Array | Float64Array, max: number])[],

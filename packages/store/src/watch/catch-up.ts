@@ -4,13 +4,13 @@
  * Watchers that lag by a similar amount form a *cohort* and share each history read. Cohorts are served round-robin, so a cohort that is
  * far behind does not delay the others. Events are buffered only until all of the cohort's watchers have received them.
  *
- * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least
- * one cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest
- * cohort alone.
+ * Cohorts merge when they get close. The cohort that is ahead joins the one behind, and on a tie the newer joins the older, so at least one
+ * cohort always makes progress. Thanks to merging, all cohorts together read only about three times as much history as the slowest cohort
+ * alone.
  *
- * A revision with many events takes many turns (large-revision.ts). Only one cohort at a time reads such a revision, which bounds the memory
- * for events. Up-to-date watchers that wait for a large deletion form a cohort that holds the history until it has caught up, so that
- * a compaction does not end them. Neither kind of cohort merges with another.
+ * A revision with many events takes many turns of the main loop (large-revision.ts). Only one cohort at a time reads such a revision, which
+ * bounds the memory for events. Up-to-date watchers that wait for a large deletion form a cohort that holds the history until it has caught
+ * up, so that a compaction does not end them. Neither kind of cohort merges with another.
  *
  * Why no event is lost or repeated [B73] [B74] [B79]:
  *
@@ -31,9 +31,9 @@ import { deliverLargeRevision, type LargeRevisionOwner } from './large-revision.
 import type { WatchEvent, WatchLimits } from './types.js';
 import { type GroupEvents, type HubWatcher, WatcherSet } from './watcher-set.js';
 
-/** A cost in steps that ends the current poll. */
+/** A step count that uses up any budget, and so ends the current poll(). */
 const ALL_STEPS = Number.POSITIVE_INFINITY;
-/** Steps that each new revision adds to the next poll, for at most PAID_REVISIONS_MAX revisions. */
+/** Extra steps that each new revision adds to the next poll()'s budget, for at most CREDITED_REVISIONS_MAX revisions. */
 const STEPS_PER_REVISION = 2;
 const PAID_REVISIONS_MAX = 4_096;
 
@@ -64,7 +64,7 @@ interface Call {
   readonly matches: readonly GroupEvents[];
   /** Last revision in the batch. */
   readonly through: number;
-  /** Index in Reading.events just past this batch. */
+  /** Index in HistoryRead.events just past this batch. */
   readonly end: number;
   match: number;
   watchers: IterableIterator<HubWatcher> | undefined;
@@ -77,7 +77,7 @@ interface Cohort {
   reading: Reading | undefined;
   /** Whether the revision at the set's position has too many events for one read. */
   isAtLarge: boolean;
-  /** If set, the cohort reads the revisions up to `heldThrough` from here, whatever the store has compacted. */
+  /** History that is protected from compaction. If set, the cohort reads the revisions up to `heldThrough` from it. */
   held: HeldHistory | undefined;
   heldThrough: number;
 }
@@ -94,7 +94,7 @@ export class CatchUp {
   readonly #cohorts: Cohort[] = [];
   #nextNumber = 0;
   #large: LargeDelivery | undefined;
-  /** Number of events read from held histories in the current poll. */
+  /** Number of events read from any HeldHistory in the current poll. */
   #heldEvents = 0;
   /** The last published revision at the previous poll, if that poll left work. */
   #polledRevision: number | undefined;
@@ -198,14 +198,14 @@ export class CatchUp {
     history.reader.onAbort = () => this.#release(cohort);
   }
 
-  /** Lets the store free the held revisions that the cohort has passed. A hold without an end lasts until the last watcher has left. */
+  /** Lets the store free the revisions that the cohort has passed. An unbounded HeldHistory stays until the last watcher leaves. */
   #advanceHold(cohort: Cohort): void {
     const { position } = cohort.set;
     if (position > cohort.heldThrough) this.#release(cohort);
     else cohort.held?.advance(position);
   }
 
-  /** Ends the cohort's hold on the history, and any delivery that depends on that hold. */
+  /** Releases the cohort's HeldHistory, and cancels any delivery that reads from it. */
   #release(cohort: Cohort): void {
     if (this.#large?.cohort === cohort) this.#large = undefined;
     cohort.held?.reader.release();
@@ -224,7 +224,7 @@ export class CatchUp {
    */
   run(steps: number): void {
     const { sliceSteps } = this.#owner.limits;
-    // Writes pay for the catching up that they cause. Otherwise watchers would fall behind for good under heavy load.
+    // Each new revision raises the budget. Otherwise watchers would never catch up under heavy write load.
     const frontier = this.#owner.frontier();
     let left = steps + STEPS_PER_REVISION * Math.min(frontier - (this.#polledRevision ?? frontier), PAID_REVISIONS_MAX);
     this.#heldEvents = 0;
@@ -375,7 +375,7 @@ export class CatchUp {
     const frontier = this.#owner.frontier();
     const through = held === undefined ? frontier : Math.min(cohort.heldThrough, frontier);
     const eventsMax = Math.min(eventsAtOnceMax, eventsPerRevisionMax);
-    // No watcher can join a held cohort at an earlier revision than the frontier, so unwatched keys need no events.
+    // A cohort with a HeldHistory gains only watchers that need no earlier revisions, so unwatched keys need no events.
     const isWanted = (key: Key): boolean => held === undefined || set.isWatched(key);
     const options = { previous: set.wantsPrevious, eventsPerRevisionMax: eventsMax, isWanted };
     const scan = historyScan(held ?? this.#owner.store(), set.range, set.position, through, options);

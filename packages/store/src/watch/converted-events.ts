@@ -1,11 +1,13 @@
-/** Converts batches of events for a sink that passes them on in another form. A large batch is converted ahead, in slices. */
+/**
+ * Converts batches of events for a sink that passes them on in another form. A large batch is converted in advance, SLICE_EVENTS at a time.
+ */
 import type { WatchEvent } from './types.js';
 
 const SLICE_EVENTS = 1_000;
 
 export class ConvertedEvents<Converted> {
   readonly #convert: (event: WatchEvent) => Converted;
-  /** The converted beginning of each batch that prepare() has been called for. */
+  /** The events converted so far, for each batch that was passed to prepare(). */
   readonly #prepared = new WeakMap<readonly WatchEvent[], Converted[]>();
 
   constructor(convert: (event: WatchEvent) => Converted) {

@@ -63,7 +63,7 @@ export class WatchHub {
   #watchers = 0;
   /** Watchers paused by backpressure from their sinks. */
   readonly #paused = new Set<HubWatcher>();
-  /** The paused watchers that wait for the end of hold(). Undefined while events flow. */
+  /** The watchers that setSuspended() has paused. Undefined unless delivery is suspended. */
   #held: Set<HubWatcher> | undefined;
   #eventsDelivered = 0;
   /**
@@ -233,7 +233,9 @@ export class WatchHub {
     if (!this.#isGathering) this.deliver();
   }
 
-  /** While held, each watcher pauses before its next event. Afterwards the watchers continue from the history. */
+  /**
+   * Suspends or resumes delivery. While suspended, each watcher pauses before its next event. Afterwards it catches up from the history.
+   */
   hold(isHeld: boolean): void {
     const held = this.#held;
     this.#held = isHeld ? (held ?? new Set()) : undefined;
@@ -364,14 +366,14 @@ export class WatchHub {
     assert(isPartial || events.at(-1)?.keyValue.modRevision === revision, () => `events end before ${revision}`);
     let late = this.#early.size === 0 ? [] : this.#takeLate(revision, isPartial);
     if (deferred !== undefined) {
-      // A large deletion has too many events for one turn. Its watchers get them later, and all other watchers stay up to date.
+      // A large deletion has too many events to deliver at once. Its watchers get them later, and all other watchers stay up to date.
       this.#requestTurnUnless(this.#catchUp.hasWork);
       const watchers = this.#synced.removeWatchersOf(deferred.ranges, revision);
       this.#catchUp.delay(watchers, deferred.history, this.#frontier + 1);
     }
     let matches = this.#synced.match(events, this.limits.pairsAtOnceMax);
     if (typeof matches === 'number') {
-      // The watchers of these keys are too many for one turn, so they read the events from the history.
+      // These keys have too many watchers to serve at once, so those watchers catch up from the history.
       late = [...late, ...this.#synced.removeWatchersOf([hullOf(events)], revision)];
       matches = [];
     }
@@ -531,7 +533,7 @@ export class WatchHub {
   }
 }
 
-/** Returns the smallest range with the keys of all events, of which there must be one. */
+/** Returns the smallest range that contains the keys of all events. `events` must not be empty. */
 function hullOf(events: readonly WatchEvent[]): KeyRange {
   const keys = events.map(({ keyValue }) => keyValue.key);
   const last = keys.reduce((one, other) => (one > other ? one : other));

@@ -1,6 +1,6 @@
 /**
- * Delivers one revision with many events, such as the deletion of a million keys, to a set of watchers. A watcher must get all events of
- * a revision in one call [E20], but the work before that call is spread over many turns:
+ * Delivers one revision with many events, such as the deletion of a million keys, to a set of watchers. A watcher must get all events of a
+ * revision in one call [E20], but the work before that call is spread over many turns of the main loop:
  *
  * 1. Read the events from the history, and match them to the watched ranges.
  * 2. Let each sink prepare its events, for example by encoding them (WatchSink.prepare()).
@@ -21,7 +21,7 @@ export interface LargeRevisionOwner {
   readonly limits: WatchLimits;
   /** Pauses the watcher and returns true if its sink is full. See WatchSink.isFull(). */
   pauseIfFull(watcher: HubWatcher, isRetry: boolean): boolean;
-  /** Lets the watcher's sink do one slice of its preparation. Returns true if more remains. */
+  /** Runs one step of WatchSink.prepare(). Returns true if more remains. */
   prepare(watcher: HubWatcher, events: readonly WatchEvent[]): boolean;
   /** Advances the watcher past `through`, and calls its sink with the events, if there are any. */
   give(watcher: HubWatcher, events: readonly WatchEvent[], through: number): void;
@@ -32,10 +32,10 @@ export interface LargeRevisionOwner {
   endCompacted(watcher: HubWatcher, compactRevision: number): void;
 }
 
-/** An event takes at least as much memory as so many references to it. */
+/** Number of (event, watched range) pairs allowed per event. An event takes at least as much memory as this many references to it. */
 const PAIRS_PER_EVENT = 16;
 
-/** Work that pauses after each slice, and yields the slice's cost in steps. */
+/** A generator that yields after each batch of work, with the batch's cost in steps. */
 type Sliced<Result> = Generator<number, Result>;
 
 /** Delivers the revision at the set's position, and advances the set. A watcher that joins meanwhile must start after that revision. */

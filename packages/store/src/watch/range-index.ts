@@ -9,9 +9,9 @@ export const HASHED_CHARS_MAX = 16_383;
 
 export class RangeIndex<Item extends KeyRange> {
   readonly #keys: Map<Key, Item> = new Map();
-  /** The items with longer keys, sorted. The tree would need an end for each, which copies the key. */
+  /** The single-key items whose keys exceed HASHED_CHARS_MAX, sorted. The tree would need an end key for each, which copies the key. */
   readonly #longKeys: Item[] = [];
-  /** The items of the list and the tree, which cannot be changed during an iteration. */
+  /** All items of #longKeys and #tree. Unlike those two, a Set allows removal during iteration. */
   readonly #others: Set<Item> = new Set();
   readonly #tree: IntervalTree<Item> = new IntervalTree();
 

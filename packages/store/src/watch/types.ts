@@ -27,7 +27,7 @@ export type WatchEvent = StoreEvent;
 
 /**
  * Receives a watcher's events. A sink's methods may apply commands, and may open, close or resume watchers. If a method throws, the hub
- * closes that sink's watcher and reports the error to the hub's owner. Other watchers are not affected.
+ * closes that sink's watcher and reports the error to the member. Other watchers are not affected.
  */
 export interface WatchSink {
   /**
@@ -44,8 +44,8 @@ export interface WatchSink {
    * Called repeatedly before events() receives a revision with many events, until it returns false. Each call should do about a millisecond
    * of the work for these events, such as encoding them, so that events() does not hold up other requests.
    *
-   * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array. isFull() is asked
-   * before the first slice only.
+   * The watcher may be closed before events() is called, so keep prepared results in a WeakMap whose key is the array. isFull() is checked
+   * only before the first call.
    */
   prepare?(events: readonly WatchEvent[]): boolean;
   /**
@@ -54,8 +54,8 @@ export interface WatchSink {
    * Implement this method if several watchers write to one queue. Without it, each watcher would add one more batch to a queue that is
    * already full.
    *
-   * `isRetry` means that a large revision has been read again, because the sink was full the first time. Reading takes many turns, so a busy
-   * queue may be full at the end of every reading. Such a queue should take the batch if it has had room in the meantime.
+   * `isRetry` means that a large revision has been read again, because the sink was full the first time. Reading takes many turns, so a
+   * busy queue may be full at the end of every reading. Such a queue should take the batch if it has had free space in the meantime.
    */
   isFull?(isRetry: boolean): boolean;
   /**
@@ -100,11 +100,11 @@ export interface Watcher {
   close(): void;
 }
 
-/** The owner of the hub. */
+/** The callbacks that the hub needs from its member. */
 export interface WatchHubOwner {
   /**
-   * Asks the hub's owner to call poll() soon, because watchers need to catch up. This callback may run inside any method of the hub or of a
-   * watcher.
+   * Asks the member's main loop to call poll() soon, because watchers need to catch up. This callback may run inside any method of the hub
+   * or of a watcher.
    */
   requestTurn(): void;
   /** Reports an error that a sink has thrown. */
@@ -119,8 +119,8 @@ export interface WatchLimits {
   /** A revision with more events than this is delivered over several turns (large-revision.ts). */
   readonly eventsAtOnceMax: number;
   /**
-   * Number of pairs of an event and a watched range that are matched in one turn, beside one pair for each range. Thousands of ranges may
-   * overlap, so the number of events does not bound this work or its memory.
+   * Maximum number of (event, watched range) pairs to match without yielding, in addition to one pair for each range. Thousands of ranges
+   * may overlap, so the number of events does not bound this work or its memory.
    */
   readonly pairsAtOnceMax: number;
   /**

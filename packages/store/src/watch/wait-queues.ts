@@ -1,16 +1,16 @@
 /**
  * Wakes the waiters of locks, semaphores and elections, one for each hand-over.
  *
- * A place in the wait queue `NAME` is a key `NAME/<lease ID in hex>` that has this lease. The oldest `holdersMax` places are the holders. A
- * client cannot learn cheaply when its place becomes a holder: it must read the older places again after each deletion. So a member reads
- * the places once, follows them with one watcher, and tells each waiter. Nothing of this is replicated or stored.
+ * A lock key in the wait queue `NAME` is a key `NAME/<lease ID in hex>` that has this lease. The oldest `holdersMax` lock keys are the
+ * holders. A client cannot learn cheaply when its lock key becomes a holder: it must read the older lock keys again after each deletion. So
+ * a member reads the lock keys once, follows them with one watcher, and notifies each waiter. Nothing of this is replicated or stored.
  *
- * A waiter is a watch of the prefix `NAME/` with `holdersMax`, which starts at the create revision of its place. It gets one of these:
- * - A put of its key with version 0, which no real put has: the place is a holder.
- * - The event that ended its place.
- * - WatchSink.compacted(), if the place ended before the watch began, or if the member missed changes.
+ * A waiter is a watch of the prefix `NAME/` with `holdersMax`, which starts at the create revision of its lock key. It gets one of these:
+ * - A put of its key with version 0, which no real put has: the lock key is a holder.
+ * - The event that ended its lock key.
+ * - WatchSink.compacted(), if the lock key ended before the watch began, or if the member missed changes.
  *
- * A watch that this module declines is an ordinary one, as at etcd. Its first event is the real put of the place, which tells the client
+ * A watch that this module declines is an ordinary one, as at etcd. Its first event is the real put of the lock key, which tells the client
  * to read the queue itself.
  */
 import { type Key, type KeyValue, NO_LEASE, rangeOf } from '../model/types.js';
@@ -18,11 +18,11 @@ import type { Store } from '../store.js';
 import { HASHED_CHARS_MAX } from './range-index.js';
 import type { WatchEvent, Watcher, WatchHubOwner, WatchOptions, WatchSink } from './types.js';
 
-/** Maximum number of keys that are read to find a queue's places. The read takes one turn, and other requests wait for it. */
+/** Maximum number of keys that are read to load a wait queue. The read is synchronous, so other requests wait for it. */
 const KEYS_MAX = 50_000;
 /** Share of the heap that all queues together may take. Neither the quota nor a caller's budget counts them. */
 const HEAP_SHARE = 1 / 16;
-/** Estimated heap bytes of a queue with its watcher, and of a place, without their keys. */
+/** Estimated heap bytes of a queue with its watcher, and of a LockKey, without their key strings. */
 const QUEUE_BYTES = 2048;
 const PLACE_BYTES = 256;
 const LEASE_DIGITS_MAX = 16;
@@ -39,12 +39,12 @@ export class WaitQueues {
   /** Number of open waiters. */
   waiters = 0;
   readonly #owner: WaitQueuesOwner;
-  /** The queues by prefix. A queue stays until it is empty or its room is needed, so that its places are read only once. */
+  /** The queues by prefix. A queue stays until it is empty or evicted, so that its lock keys are read only once. */
   readonly #queues = new Map<Key, WaitQueue>();
   /** The queues without a waiter. */
   readonly #idle = new Set<WaitQueue>();
   #bytes = 0;
-  /** New waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
+  /** Deferred notifications for new waiters whose outcome was known at once. A sink must not be called before its watcher is returned. */
   #due: (() => void)[] = [];
 
   constructor(owner: WaitQueuesOwner) {
@@ -108,7 +108,7 @@ export class WaitQueues {
     return queue;
   }
 
-  /** Ends the queues without a waiter if their room is needed. */
+  /** Whether `bytes` more fit into the queues' memory limit. Evicts the queues without a waiter if necessary. */
   #hasRoom(bytes: number): boolean {
     const bytesMax = HEAP_SHARE * this.#owner.store().keyspace.heapLimitBytes - bytes;
     if (this.#bytes > bytesMax) for (const queue of this.#idle) queue.end();
@@ -122,14 +122,14 @@ function bytesOf(prefix: Key, places: number): number {
 
 interface Place extends Pick<KeyValue, 'key' | 'createRevision' | 'lease'> {
   isHolder: boolean;
-  /** The neighbours in the line, while the place waits. */
+  /** The neighbours in the WaitingList, while this key is not a holder. */
   ahead: Place | undefined;
   behind: Place | undefined;
 }
 
 /**
- * The places that wait, oldest first. A Set would not do: a new iterator passes every deleted entry again, and a lasting one keeps all of
- * the Set's earlier tables in memory.
+ * A linked list of the lock keys that are waiting, oldest first. A Set would not do: a new iterator passes every deleted entry again, and a
+ * long-lived one keeps all of the Set's earlier tables in memory.
  */
 class Line {
   size = 0;
@@ -159,7 +159,7 @@ class Line {
 interface WaitQueueOwner {
   /** Watches the queue's keys from the revision after the read. */
   watch(sink: WatchSink): Watcher;
-  /** Returns false if the queue has outgrown its room. */
+  /** Reports a change in the queue's size. Returns false if the growth exceeds the memory limit. */
   resized(bytes: number): boolean;
   idle(): void;
   ended(): void;
@@ -172,11 +172,11 @@ class WaitQueue implements WatchSink {
   readonly #watcher: Watcher;
   readonly #readAt: number;
   readonly #places = new Map<Key, Place>();
-  /** The places by create revision. */
+  /** The lock keys by create revision. */
   readonly #created = new Map<number, Place>();
-  /** The places that are not holders. */
+  /** The lock keys that are not holders. */
   readonly #waiting = new Line();
-  /** The waiters by the create revision of their place. A place has several while a client reconnects. */
+  /** The waiters by the create revision of their lock key. A lock key has several while a client reconnects. */
   readonly #waiters = new Map<number, Set<Waiter>>();
   #bytes = 0;
   #isEnded = false;
@@ -210,7 +210,7 @@ class WaitQueue implements WatchSink {
     const place = this.#created.get(createRevision);
     const revision = this.#revision;
     if (place?.isHolder === true) return () => this.#wake(place);
-    // A member that lags behind the client has yet to see the place.
+    // The lock key is gone only if this member has reached its create revision. A lagging member has yet to see the key.
     return place === undefined && createRevision <= revision ? () => waiter.compacted(revision + 1) : undefined;
   }
 
@@ -222,7 +222,7 @@ class WaitQueue implements WatchSink {
     this.#endIfEmpty();
   }
 
-  /** Makes way for a queue with another number of holders, unless somebody waits here. */
+  /** Ends this queue if it has no waiters and a different `holdersMax`, so that a new queue can replace it. */
   endIfUnused(holdersMax: number): void {
     if (holdersMax !== this.holdersMax && this.#waiters.size === 0) this.end();
   }
@@ -242,7 +242,7 @@ class WaitQueue implements WatchSink {
     for (const [place, event] of ends) this.#tell(place, event);
     for (const place of admitted) this.#wake(place);
     this.#endIfEmpty();
-    // The waiters then read the queue themselves.
+    // If the queue exceeds the memory limit, end its waiters as compacted. Their clients then read the queue themselves.
     if (!this.#weigh()) this.compacted(this.#revision + 1);
     return true;
   }
@@ -272,7 +272,7 @@ class WaitQueue implements WatchSink {
     this.#created.delete(place.createRevision);
   }
 
-  /** Makes the oldest waiting places holders while there is room, and returns them. */
+  /** Promotes the oldest waiting lock keys to holders, up to `holdersMax`, and returns them. */
   #admit(): readonly Place[] {
     const admitted: Place[] = [];
     while (this.#waiting.first !== undefined && this.#places.size - this.#waiting.size < this.holdersMax) {
@@ -299,7 +299,7 @@ class WaitQueue implements WatchSink {
     if (this.#places.size === 0 && this.#waiters.size === 0) this.end();
   }
 
-  /** Reports the queue's size to its owner, and returns whether there is room for it. */
+  /** Reports the change in the queue's size, and returns whether the queue still fits into the memory limit. */
   #weigh(): boolean {
     const before = this.#bytes;
     this.#bytes = this.#isEnded ? 0 : bytesOf(this.#prefix, this.#places.size);
@@ -317,7 +317,7 @@ class WaitQueue implements WatchSink {
 
 /** A waiter ignores backpressure, because it gets only one small event. */
 class Waiter implements Watcher {
-  /** A waiter reports no progress, so that a client resumes it at the create revision of its place. */
+  /** A waiter reports no progress, so that a client resumes it at the create revision of its lock key. */
   readonly isSynced = false;
   readonly isBehind = false;
   readonly createRevision: number;

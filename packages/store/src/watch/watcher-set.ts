@@ -38,7 +38,7 @@ export interface WatcherOwner {
   revision(): number;
   /** The last published revision, which may still be on its way to watchers. */
   frontier(): number;
-  /** Whether the member's state is in doubt. Its word that a watcher has missed nothing is then worthless too. */
+  /** Whether delivery is suspended because the member's state may be corrupt. Progress notifications cannot be trusted then either. */
   isHeld(): boolean;
   resume(watcher: HubWatcher): void;
   close(watcher: HubWatcher): void;
@@ -116,7 +116,10 @@ export interface GroupEvents {
   readonly selection: EventSelection;
 }
 
-/** The end of a single key is a copy of it, which nobody is charged for. A longer key is therefore widened to a prefix of this length. */
+/**
+ * A watched single key above this length is widened to its prefix of this length. Its range end would otherwise be a full copy of the key,
+ * which no memory budget counts.
+ */
 const COPIED_CHARS_MAX = 256;
 
 function withoutLongKey(range: KeyRange): KeyRange {
@@ -151,7 +154,7 @@ export class WatcherSet {
     return only ?? { key: '', rangeEnd: EVERY_KEY_FROM };
   }
 
-  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. They may have more keys around a long one. */
+  /** Returns the parts of `range` that this set watches, as sorted, disjoint ranges. A long single key is widened to a prefix. */
   within(range: KeyRange): readonly KeyRange[] {
     this.#watched ??= new KeyRanges(Array.from(this.#groups.all(), withoutLongKey));
     return this.#watched.within(intervalOf(range)).map(keyRangeOf);

@@ -24,6 +24,6 @@ export interface Applied {
    * from the history.
    */
   readonly hasTooManyEvents?: boolean | undefined;
-  /** Defined if reads were postponed. `response` then lacks the key-values that these walks return. */
+  /** Defined if reads were postponed. `response` then lacks the key-values that these RangeWalks return. */
   readonly walks?: LongAnswer['walks'] | undefined;
 }

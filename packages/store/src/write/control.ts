@@ -1,18 +1,18 @@
 /**
- * The store's non-key state: cluster time, leases, alarms, the dates of revisions and the clients' sessions.
+ * The store's non-key state: cluster time, leases, alarms, the wall-clock times of revisions and the clients' sessions.
  *
  * Cluster time is a replicated, monotonic clock in milliseconds. It advances only through the timestamps of commands (even rejected ones),
  * so it stops while the whole cluster is down. The leader stamps commands with its estimate of the current time (stampTime).
  *
  * Key time is cluster time plus the outages that leaders have reported (DateMark). It measures the leases that puts with a TTL create, so a
- * key's TTL also runs while the cluster is down. Granted leases never depend on a date. Callers see all deadlines in cluster time.
+ * key's TTL also runs while the cluster is down. Granted leases never depend on the wall clock. Callers see all deadlines in cluster time.
  *
- * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command
- * for it is applied after the deadline, or when it is abandoned. A slow or deposed leader therefore cannot expire a lease that has since
- * been renewed.
+ * A lease's deadline is the time of its last grant or renewal plus its TTL. The lease expires only when a `lease-expire` command for it is
+ * applied after the deadline, or when it is abandoned (a key TTL's lease without keys). A slow or deposed leader therefore cannot expire a
+ * lease that has since been renewed.
  *
- * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first
- * second it still has a full TTL left, so the server answers further renewals without proposing a command. Clients that renew in quick
+ * A renewal grants a little more than the TTL; the extra time is called slack. For example, a 10 s lease gets 11 s. During the first second
+ * it still has a full TTL left, so the server responds to further renewals without proposing a command. Clients that renew in quick
  * succession therefore do not fill the log.
  */
 import type { Authors } from '../auth/authors.js';
@@ -48,7 +48,7 @@ export const ALARMS_MAX = 1024;
 /** A renewal extends a lease by slightly more than its TTL. This is the maximum extra time, in milliseconds. */
 export const RENEWAL_SLACK_MS_MAX = 1_000;
 
-/** The date of a store that has applied no DateMark. */
+/** The initial value, before the store has applied any WallClockSync. */
 export const NO_DATE: DateMark = { epochMs: 0, skippedMs: 0 };
 
 /** Extra milliseconds that a renewal grants on top of the TTL: 10% of the TTL, capped at RENEWAL_SLACK_MS_MAX. */
@@ -61,7 +61,7 @@ export interface ControlState {
   /** Highest command version allowed in the log (see Store.clusterVersion). */
   readonly clusterVersion: number;
   readonly timeMs: number;
-  /** The latest epoch, and the sum of all skipped time. */
+  /** The latest offset of wall-clock time from cluster time, and the total time for which cluster time was stopped. */
   readonly date: DateMark;
   /** Sorted by member, then by kind. */
   readonly alarms: readonly Alarm[];
@@ -132,14 +132,14 @@ export class Control {
   changeRights(change: AuthChange, revision: number): AuthErrorCode | undefined {
     const { isEnabled } = this.rights.state;
     const denied = this.rights.change(change, revision);
-    // A repeated write would now come under another user's name, and would not be recognised.
+    // Sessions are per user. After auth is turned on or off, a retry would arrive under another name, and would not be recognised.
     if (this.rights.state.isEnabled !== isEnabled) this.sessions.clear();
     // A later user of the same name must not get this user's results.
     if (denied === undefined && change.change === 'delete-user') this.sessions.endAllOf(change.user);
     return denied;
   }
 
-  /** Ignores the mark below cluster version 5, whose snapshots have no room for it. */
+  /** Does nothing below cluster version 5, whose snapshots cannot store the wall-clock time. */
   mark({ epochMs, skippedMs }: DateMark): void {
     if (this.clusterVersion < SINCE.dateMarks) return;
     this.date = { epochMs, skippedMs: Math.min(SKIPPED_MS_MAX, this.date.skippedMs + skippedMs) };
@@ -165,7 +165,7 @@ export class Control {
     return aheadMs === 0 ? info : { ...info, deadlineMs: info.deadlineMs - aheadMs };
   }
 
-  /** Returns key leases that have expired by `timeMs`, and granted leases that have expired by `grantedMs`. Both are cluster times. */
+  /** Returns the leases of key TTLs that expired by `timeMs`, and granted leases that expired by `grantedMs`, in cluster time. */
   due(timeMs: number, grantedMs: number, max: number): LeaseId[] {
     const due = this.leases.due(grantedMs, timeMs + this.date.skippedMs, max).map((info) => this.shown(info));
     return due.toSorted(compareByDeadline).map(({ lease }) => lease);
@@ -194,7 +194,7 @@ export class Control {
     return info;
   }
 
-  /** Returns up to `max` leases of keys with a TTL whose keys a range deletion has removed. An expiry ends these leases at any time. */
+  /** Returns up to `max` leases of key TTLs that a range deletion has emptied. They may be expired before their deadline. */
   abandoned(max: number): LeaseId[] {
     return this.clusterVersion < SINCE.abandonedLeases ? [] : this.leases.abandoned(max);
   }

@@ -1,11 +1,11 @@
 /**
- * The account of what a write costs: what it stores and does, not what was sent. A put of a few bytes may copy a whole value (`ignoreValue`,
- * append) or parse it (merge).
+ * Estimates the memory and CPU cost of a write, which can far exceed its encoded size. A put of a few bytes may copy a whole value
+ * (`ignoreValue`, append) or parse it (merge).
  *
  * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/maintenance/reservations.ts).
  *
- * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn (core/applier.ts) and makes a
- * snapshot due (core/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
+ * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop (core/applier.ts) and
+ * triggers snapshots (core/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
  *
  * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as replaying one byte
  * of small puts.
@@ -34,19 +34,19 @@ import { BUCKET_BYTES_MAX } from './take-token.js';
 
 /** Bytes charged to the quota for each put, on top of its key and value [E38]. */
 const PUT_OVERHEAD_BYTES = 256;
-/** Heap bytes for a new key and its place in a lease, on top of the key's text. */
+/** Heap bytes for a new key and its entry in a lease, on top of the key's text. */
 const PUT_HEAP_BYTES = 72;
 /** Length of the longest result of an increment. */
 const NUMBER_BYTES_MAX = 17;
 /**
- * Longest value that is counted without its key. Such a value raises the cost of every computed put behind it, so a large value would make
- * small merges of other keys wait.
+ * Maximum length of a value that is not tracked per key. Such a value raises the estimate for every later computed put, whatever its key,
+ * so a large value would delay small merges of other keys.
  */
 const SMALL_VALUE_BYTES_MAX = 4096;
-/** Work for each byte that a merge parses. */
+/** Cost of each byte that a JSON merge parses, in equivalent bytes of log. */
 const MERGE_WORK_BYTES = 8;
 
-/** The markers of `once` that a user's command may put, in any branch. */
+/** The idempotency markers (`once`) that a user's command may put, in any branch. */
 export interface MarkerPuts extends MarkerUse {
   readonly author: NamedAuthor;
   readonly puts: PutOperation[];
@@ -58,19 +58,19 @@ export class Cost {
   bytes = 0;
   /** Bytes added to Store.heapBytes. */
   heapBytes = 0;
-  /** Bytes of work beyond reading the command. */
+  /** CPU work beyond reading the command, in equivalent bytes of log. */
   workBytes = 0;
-  /** The user who asks for a lease in a single command. A sum of costs has none. */
+  /** The user who requests a lease. Set only in the cost of a single command. */
   leaseUser: string | undefined = undefined;
   /** The lease that a single command asks for. */
   grant: { readonly lease: LeaseId; readonly ttlSeconds: number } | undefined = undefined;
-  /** The merges of a single command, in any branch. */
+  /** The JSON merge puts of a single command, in any branch. */
   merges: PutOperation[] | undefined = undefined;
   /** The puts of a single command that may count a call of a rate limit, in any branch. */
   slots: PutOperation[] | undefined = undefined;
-  /** The single command, if it has such puts. */
+  /** The decoded command. Set only together with `rateLimitPuts`. */
   command: Command | undefined = undefined;
-  /** The markers of a single command. A sum of costs has none. */
+  /** The idempotency markers (`once`) that the command may put. Set only in the cost of a single command. */
   markers: MarkerPuts | undefined = undefined;
   /** Whether a single command may use the reserve above the quota. */
   usesReserve = false;
@@ -79,7 +79,7 @@ export class Cost {
   /** Bytes by which computed puts and large values may lengthen the value of each key; undefined without such puts. */
   growth: Map<Key, number> | undefined = undefined;
 
-  /** Adds the cost of a write that runs as well. */
+  /** Adds the cost of another write. */
   add(other: Cost): void {
     this.bytes += other.bytes;
     this.heapBytes += other.heapBytes;
@@ -87,7 +87,7 @@ export class Cost {
     this.#addValues(other);
   }
 
-  /** Covers the cost of a write that may run instead. */
+  /** Raises this cost to cover an alternative write, such as a transaction's other branch. */
   cover(other: Cost): void {
     this.bytes = Math.max(this.bytes, other.bytes);
     this.heapBytes = Math.max(this.heapBytes, other.heapBytes);
@@ -155,7 +155,7 @@ function addMerges(cost: Cost, operation: Operation): void {
   cost.merges.push(operation);
 }
 
-/** A client may also choose a slot itself, and put it with a TTL. */
+/** Collects the puts that count towards a rate limit, including those in which a client picks a slot key itself and puts it with a TTL. */
 function addSlots(cost: Cost, operation: Operation): void {
   if (operation.kind === 'txn') {
     for (const nested of operation.success) addSlots(cost, nested);
@@ -185,7 +185,7 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   const { key, value, ignoreValue, update, lease } = operation;
   const computation = update?.computation;
   const keptBytes = ignoreValue || computation === 'append' || computation === 'merge' ? presentBytes(key) : 0;
-  // A slot has a number at the end of its key, and another as its value.
+  // A rate limit's slot has a number at the end of its key, and another as its value.
   const takesSlot = update?.slots !== undefined;
   const keyBytes = key.length + (takesSlot ? NUMBER_BYTES_MAX : 0);
   const sentBytes = update?.tokens === undefined ? value.length : BUCKET_BYTES_MAX;
@@ -203,7 +203,7 @@ function addPut(cost: Cost, operation: PutOperation, presentBytes: PresentBytes)
   }
 }
 
-/** A put that names a lease may be the second key of a packed lease, which then gets an object with a copy of its first key. */
+/** A put may attach a second key to a lease that has no KeySet yet. Adds the cost of that set, with a copy of the first key. */
 function addPromotion(cost: Cost, { lease, update }: PutOperation): void {
   if (lease === NO_LEASE || update !== undefined) return;
   addLease(cost);

@@ -1,8 +1,9 @@
 /**
- * Decides which responses a session keeps (sessions.ts), and converts them.
+ * Decides which responses a session caches for retries (sessions.ts), and encodes them.
  *
- * Every member must keep the same, although members that no caller waits at skip a command's reads. So a numbered command does its small
- * reads everywhere, and "small" depends only on the keys and values, never on a member's memory or on its sweep.
+ * Every member must cache the same responses, although a member without a waiting caller normally skips a command's reads. So a command
+ * with a request id does its small reads on every member. "Small" depends only on the keys and values, never on a member's memory or
+ * garbage collection.
  */
 import { ByteWriter } from '../bytes/bytes.js';
 import { decodeResponse, responseBytesMax, writeWholeResponse } from '../codec/response.js';
@@ -12,10 +13,10 @@ import { isLookup, readRange } from '../read/range.js';
 import { countLatest, type ReadView } from '../read/read-view.js';
 
 export const KEPT_BYTES_MAX: number = 64 * 1024;
-/** Keys in all the ranges of one command, whether or not a limit or a filter leaves them out. */
+/** Maximum number of keys in all ranges of a command whose response is cached, including keys that a limit or filter omits. */
 export const KEPT_KEYS_MAX = 256;
 
-/** The reads of one numbered command. */
+/** Runs the reads of a command with a request id, as long as they are small enough to cache. */
 export class KeptReads {
   /** False once a read has been too large. */
   isWhole = true;
@@ -38,7 +39,7 @@ export class KeptReads {
 
 function keysVisitedBy({ root, record }: ReadView, operation: RangeOperation): number {
   if (isLookup(operation)) return 0;
-  // Nothing bounds the keys and versions before an earlier revision, or the bytes that a sort by value compares.
+  // Nothing bounds the keys and versions that a read at an earlier revision visits, or the bytes that a sort by value compares.
   if (operation.revision > 0 || operation.sortTarget === 'value') return Number.POSITIVE_INFINITY;
   return operation.countOnly ? 0 : countLatest(root, record.versions, operation);
 }
@@ -48,10 +49,10 @@ function textOf(nonce: number): string {
 }
 
 const NONCE_BYTES = 4;
-/** One array for all results, which leave it as flat strings. */
+/** Shared buffer for encoding results, which are copied out as flat strings. */
 const SCRATCH = new Uint8Array(NONCE_BYTES + 1 + KEPT_BYTES_MAX);
 
-/** Returns what a session keeps: the ticket's nonce, and the response unless that is too large or lacks reads. */
+/** Encodes the result that a session caches: the request id's nonce, and the response unless that is too large or lacks reads. */
 export function keptResultOf(platform: Platform, { nonce }: Ticket, response: Response, hasAllReads: boolean): string {
   if (response.kind !== 'error' && (!hasAllReads || responseBytesMax(response) > KEPT_BYTES_MAX)) return textOf(nonce);
   const writer = new ByteWriter(platform, SCRATCH);
@@ -68,7 +69,7 @@ const RESPONSE_KINDS: Partial<Record<Command['operation']['kind'], Response['kin
   'raise-revision': 'compact',
 };
 
-/** Returns the response to a repeated command. */
+/** Returns the cached response for a retried command. */
 export function repeatedResponse(
   platform: Platform,
   result: string,
@@ -81,7 +82,7 @@ export function repeatedResponse(
   const bytes = platform.allocate(result.length - head.length);
   platform.writeLatin1(result.slice(head.length), bytes, 0);
   const response = decodeResponse(platform, bytes);
-  // A faulty client may use one number for two writes, and a service expects the kind of response that it has asked for.
+  // A faulty client may use one sequence number for two writes, and a service expects the kind of response that it has asked for.
   const isFitting = response.kind === 'error' || response.kind === (RESPONSE_KINDS[operation.kind] ?? operation.kind);
   return isFitting ? response : { kind: 'error', code: 'session-lost' };
 }

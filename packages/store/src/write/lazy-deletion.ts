@@ -8,13 +8,14 @@
  *  / | \   / \                               / | \   / \
  * o  o  o o   o                             o  *  * *   o     * is marked: its keys count as deleted, but have no tombstones yet
  *
- *     [ m ]* {a f n q}       opened()        [ m ]
+ *     [ m ]* {a f n q}       materialize()   [ m ]
  *     /   \                  ------->        /   \            a lease's keys: at first, only the root is marked
  *  [d h]  [q]                        {a f} *[d h] [q]* {n q}
  *
- * The deleted keys are numbered in key order, and each mark covers a slice of these numbers. The first search that enters a marked node
- * resolves the mark, which is called opening the node (opened() in tree.ts). An inner node divides its slice among its children, and a leaf
- * writes the tombstones. No search can see a deleted key as live, so the deletion is atomic without blocking any reader. Invariants:
+ * The deleted keys are numbered in key order, and each mark covers an interval of these numbers. The first search that enters a marked node
+ * resolves the mark, which is called opening the node (materialize() in tree.ts). An inner node divides its interval among its children,
+ * and a leaf writes the tombstones. No search can see a deleted key as live, so the deletion is atomic without blocking any reader.
+ * Invariants:
  *
  * - A marked node already has its new count of live keys. The node shares its arrays with the node that it replaced, which older read-only
  *   views may still use.
@@ -26,7 +27,8 @@
  * - The index of changes has one entry for the whole deletion. Each mark knows where its tombstones belong in the deletion's list of
  *   tombstones, so reading that list never visits keys that were deleted before or inserted later.
  *
- * expand() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the history.
+ * writeTombstones() opens all marked nodes in the background, so that the memory estimate becomes exact and compaction can free the
+ * history.
  */
 import { endOf, isBeforeEnd } from '../keyspace/cursor.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -42,11 +44,14 @@ import type { Key, KeyRange } from '../model/types.js';
  * immediately.
  */
 export const MARKED_DELETION_KEYS_MIN = 1000;
-/** The same, once a command has made that many changes. A deletion stays on the heap until compaction, so a smaller one would outweigh its keys. */
+/**
+ * The lower minimum that applies once a command reaches LAZY_DELETION_KEYS_MIN changes. A lazy deletion stays on the heap until compaction,
+ * so a smaller one would take more memory than its keys.
+ */
 export const FURTHER_DELETION_KEYS_MIN = 128;
-/** Marking a range takes as long as deleting so many keys one by one. */
+/** Marking a range as deleted takes as long as deleting this many keys one by one. */
 const MARKING_COST_KEYS = 8;
-/** Allocating the list of tombstones takes time too, and a deletion that is taken back can be repeated without end. */
+/** Allocating the list of tombstones counts as work too, because a deletion that is rolled back can be repeated indefinitely. */
 const LISTED_KEYS_PER_WORK_BYTE = 16;
 
 /** The keys of a deletion, which must all be live: `count` consecutive keys from `first` on, or a list in strictly ascending order. */
@@ -54,18 +59,21 @@ export type DeletedKeys = { readonly first: Key; readonly count: number } | read
 
 /** The deleted keys under one node. */
 interface Slice {
-  /** The keys have the numbers in [from, to). */
+  /** The keys' indexes among all deleted keys are in [from, to). */
   readonly from: number;
   readonly to: number;
-  /** Number of the node's live keys that come before the slice. Only the deletion of a range uses this number. */
+  /** Number of the node's live keys that come before the deleted ones. Only the deletion of a range uses this number. */
   readonly skipped: number;
 }
 
-/** A marked subtree. */
+/** A subtree that is marked as having deleted keys. */
 interface Part extends Slice {
-  /** Undefined once it is opened. Later writes replace the node, and thousands of deletions would each keep a path of the tree. */
+  /**
+   * Cleared once the deletion is applied to the node. Later writes replace the node, and thousands of deletions would otherwise each retain
+   * a path of the tree.
+   */
   node: Node | undefined;
-  /** The marked children, in key order, once the node is opened. */
+  /** The marked children, in key order, once the deletion is applied to the node. */
   readonly parts: Part[];
 }
 
@@ -81,7 +89,7 @@ export class LazyDeletion implements ManyChanges {
   readonly #tombstones: Int32Array;
   /** The marked root. Empty once all tombstones exist. */
   readonly #parts: Part[] = [];
-  /** Number of keys that expand() has visited. */
+  /** Number of keys that writeTombstones() has visited. */
   #expandedKeys = 0;
 
   /** Deletes the keys. */
@@ -101,32 +109,33 @@ export class LazyDeletion implements ManyChanges {
     keyspace.workBytes += MARKING_COST_KEYS * DELETE_WORK_BYTES + Math.floor(to / LISTED_KEYS_PER_WORK_BYTE);
   }
 
-  /** Number of keys that expand() has yet to visit. */
+  /** Number of keys that writeTombstones() has yet to visit. */
   get keysLeft(): number {
     return this.#tombstones.length - this.#expandedKeys;
   }
 
-  /** Takes back the latest change, which is this deletion. The tree must have returned to a root from before it. */
+  /** Rolls back this deletion, which must be the latest change. The caller must first roll the tree back to an earlier root. */
   undo(): void {
     this.#unbury({ from: 0, to: this.#tombstones.length, skipped: 0, node: undefined, parts: this.#parts });
     this.#keyspace.changes.pop();
   }
 
-  /** Visits only the opened leaves, because no others have tombstones. */
+  /** Frees the tombstones written so far. Visits only the leaves to which the deletion has been applied. */
   #unbury({ from, to, node, parts }: Part): void {
     if (node !== undefined) return;
     for (const part of parts) this.#unbury(part);
     if (parts.length === 0) for (let at = from; at < to; at++) this.#keyspace.unbury(this.#tombstones[at] as Version);
   }
 
-  /** Returns a replacement for `source` in which the slice's keys are marked as deleted, and adds its Part to `siblings`. */
+  /** Returns a replacement for `source` in which the interval's keys are marked as deleted, and adds its MarkedSubtree to `siblings`. */
   #marked(source: Node, edition: number, { from, to, skipped }: Slice, siblings: Part[]): Node {
     const { live, separators, children, versions } = source;
     const mark: DeletionMark = { source, open: () => this.#open(part, node, opened(source)) };
     const node = new Node(edition, live - (to - from), separators, children, versions, mark);
     const part: Part = { from, to, skipped, node, parts: [] };
     siblings.push(part);
-    // A range shares at most two nodes of each level with other keys. Opening those nodes at once lets stillLive() see the whole range.
+    // A range shares at most two nodes of each level with other keys. Applying the deletion to those nodes at once lets stillLive() see the
+    // whole range.
     return this.isScattered || node.live === 0 ? node : opened(node);
   }
 
@@ -149,13 +158,13 @@ export class LazyDeletion implements ManyChanges {
       if (keys === undefined) to = Math.min(part.to, from + child.live - skipped);
       else to = end === undefined ? part.to : lowerBound(keys, end, from, part.to);
       if (from === to) return child;
-      // Each new child gets its parent's copy-on-write generation (`edition`). If a frozen view shares the parent, the view shares these
-      // children too, so a later write must copy them.
+      // Each new child gets its parent's copy-on-write generation. If a frozen view shares the parent, the view shares these children too,
+      // so a later write must copy them.
       return this.#marked(child, node.edition, { from, to, skipped }, part.parts);
     });
   }
 
-  /** Writes the tombstones of the slice's keys into their leaf. */
+  /** Writes the tombstones of the interval's keys into their leaf. */
   #bury(leaf: Version[], { from, to, skipped }: Slice): void {
     const keyspace = this.#keyspace;
     const keys = this.#keys;
@@ -172,8 +181,8 @@ export class LazyDeletion implements ManyChanges {
   }
 
   /**
-   * Returns the tombstone of the deleted key with the number `at`, and opens the parts above that key if necessary. A search from the
-   * tree's root would be much slower, because it would also carry out every later deletion on its path.
+   * Returns the tombstone of the deleted key with the number `at`, and applies the deletion to the nodes above that key if necessary. A
+   * search from the tree's root would be much slower, because it would also carry out every later deletion on its path.
    */
   #tombstoneAt(at: number): Version {
     for (let parts = this.#parts; this.#tombstones[at] === NO_VERSION; ) {
@@ -208,7 +217,8 @@ export class LazyDeletion implements ManyChanges {
     if (this.#keys !== undefined) return lowerBound(this.#keys, key);
     const { length } = this.#tombstones;
     const isBelow = (at: number): boolean => this.#keyspace.versions.compareKey(this.#tombstoneAt(at), key) < 0;
-    // Most ranges begin before the deletion and end after it. Checking the ends first saves opening a leaf for each step of the search.
+    // Most ranges begin before the deletion and end after it. Checking the ends first saves writing a leaf's tombstones for each step of
+    // the search.
     if (!isBelow(0)) return 0;
     return isBelow(length - 1) ? length : countBelow(length, isBelow);
   }

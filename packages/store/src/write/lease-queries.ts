@@ -24,7 +24,7 @@ export class LeaseQueries {
     return this.#control.leases.size;
   }
 
-  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the markers of `once`. */
+  /** Returns what counts against a user's limits: the number of granted leases, and the memory of the idempotency markers (`once`). */
   usageOf(user: string): { readonly leases: number; readonly markers: Readonly<MarkerUse> } {
     return { leases: this.#control.leases.countOf(user), markers: this.#control.leases.markersOf(user) };
   }
@@ -33,7 +33,7 @@ export class LeaseQueries {
     return this.#control.abandoned(max);
   }
 
-  /** Returns the leases (see Leases.listed()), sorted by deadline and then by id [E30]. O(n log n). */
+  /** Returns the leases (see LeaseTable.listed()), sorted by deadline and then by id [E30]. O(n log n). */
   leases(): LeaseInfo[] {
     return Array.from(this.#control.leases.listed(), (info) => this.#control.shown(info)).toSorted(compareByDeadline);
   }

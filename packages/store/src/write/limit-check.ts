@@ -1,4 +1,4 @@
-/** Decides a check of a rate limit by either algorithm: when it is applied, and at the leader before it is proposed. */
+/** Evaluates a rate limit check (sliding window or token bucket), both on apply and at the leader before the check is proposed. */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { INDEXING_WORK_BYTES } from '../keyspace/slots.js';
 import type { Alarm, Command, LeaseId, LeaseInfo, Operation, PutOperation, Response } from '../model/types.js';
@@ -7,10 +7,10 @@ import { decideSlot, type LimitDecision } from './take-slot.js';
 import { decideToken } from './take-token.js';
 import { TXN_OPERATIONS_MAX, validateOperation } from './txn.js';
 
-/** Most work that the leader does for a command before it proposes. That work is not spread over turns, so a costlier command goes to the log. */
+/** Maximum work that the leader spends on pre-checking a command. That work cannot pause, so a costlier command goes to the log. */
 const EARLY_WORK_BYTES_MAX = 512 * INDEXING_WORK_BYTES;
 
-/** Returns undefined if the put checks no limit, or if `lookUp` does not find the limit's index. */
+/** Returns undefined if the put is not a rate limit check, or if `lookUp` does not find the limit's index. */
 export function decideLimit(
   keyspace: Keyspace,
   time: Pick<Control, 'leftMs'>,

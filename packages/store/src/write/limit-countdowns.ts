@@ -1,4 +1,7 @@
-/** Compatibility code, frozen: recognises a countdown at the leader. countdowns.ts in @quorate/proto has the rules. */
+/**
+ * Compatibility code, frozen: recognises at the leader a rate limit whose period counts down, such as the time until midnight.
+ * countdowns.ts in @quorate/proto has the rules.
+ */
 import { arePeriodsNear, continuesCountdown, isSecondLimit } from '@quorate/proto/countdowns';
 import { periodPrefix, periodPrefixIn, periodsRange } from '@quorate/proto/updates';
 import { Cursor } from '../keyspace/cursor.js';
@@ -10,19 +13,19 @@ import type { Key, LeaseId, LeaseInfo, PutUpdate } from '../model/types.js';
 import { recordsCount, withoutCount } from './take-slot.js';
 import { storedBucket } from './take-token.js';
 
-/** Most periods of a name, and most keys of a window, that the search for a countdown visits. */
+/** Maximum number of periods per rate limit, and of keys per sliding window, that countdown detection visits. */
 const VISITED_MAX = 16;
 
-/** The leader's state at the moment when it proposes a check. */
+/** The leader's state at the moment when it proposes a rate limit check. */
 export interface LimitState {
   readonly store: { readonly keyspace: Keyspace; lease(lease: LeaseId): LeaseInfo | undefined };
   /** The cluster time. */
   nowMs(): number;
-  /** Returns a check of this key that is in the log, but not yet applied. */
+  /** Returns a rate limit check of this key that is in the log, but not yet applied. */
   pending?(key: Key): PutUpdate | undefined;
 }
 
-/** Whether a limit of the name with the same count and a shorter period has just been checked. */
+/** Whether a rate limit with the same name and count, but a shorter period, has just been checked. */
 export function followsShorterLimit(state: LimitState, prefix: Key, suffix: string, check: PutUpdate): boolean {
   const own = periodPrefix(prefix, check.ttlMs);
   return [prefix, ...periodPrefixes(state.store.keyspace, prefix)]
@@ -34,7 +37,7 @@ export function followsShorterLimit(state: LimitState, prefix: Key, suffix: stri
     );
 }
 
-/** Lists the prefixes of a name's periods that have their own keys. */
+/** Lists the key prefixes of a rate limit's additional periods (see limit-periods.ts). */
 export function periodPrefixes({ tree, versions }: Keyspace, prefix: Key): readonly Key[] {
   const { from, to } = periodsRange(prefix);
   const cursor = new Cursor(tree.root, versions, { key: from, rangeEnd: to }, true);
@@ -56,10 +59,10 @@ export function findsLiveKey(cursor: Cursor): boolean {
   return cursor.version !== NO_VERSION;
 }
 
-/** Whether the check continues a countdown whose calls are at `key`. */
+/** Whether this check's period looks like a later value of a countdown whose earlier calls are recorded at `key`. */
 export function isCountdownAt(state: LimitState, key: Key, check: PutUpdate): boolean {
   const calls = allowedCalls(state, key, check);
-  // A pending check may yet be refused, so it counts only in place of allowed calls.
+  // A check that is not applied yet may still be rejected, so use it only if no allowed call is still in its period.
   if (!calls.some(({ endMs }) => endMs > state.nowMs())) calls.push(...pendingCall(state, key, check));
   if (calls.length === 0) return false;
   const longestMs = Math.max(...calls.map(({ periodMs }) => periodMs));
@@ -80,14 +83,17 @@ function allowedCalls(state: LimitState, key: Key, { slots, tokens, ttlMs }: Put
   return slots === undefined ? bucketCalls(state, key, tokens, ttlMs) : windowCalls(state, key, slots, ttlMs);
 }
 
-/** Returns the key's check that is not applied yet, if it has this check's count. */
+/** Returns the proposed but unapplied rate limit check of `key`, if it allows the same number of calls as this check. */
 function pendingCall(state: LimitState, key: Key, { slots, tokens }: PutUpdate): EarlierCall[] {
   const pending = state.pending?.(key);
   if (pending === undefined || pending.slots !== slots || pending.tokens !== tokens) return [];
   return [{ periodMs: pending.ttlMs, endMs: state.nowMs() + pending.ttlMs }];
 }
 
-/** Returns the last call that a bucket has allowed, if it had this count. A fixed call also needs a period near `ttlMs`. */
+/**
+ * Returns the last call that a token bucket has allowed, if its limit was `count`. A call that is marked as having a fixed period also
+ * needs a period near `ttlMs`.
+ */
 function bucketCalls({ store }: LimitState, key: Key, count: number | undefined, ttlMs: number): EarlierCall[] {
   const bucket = storedBucket(store.keyspace, key);
   if (bucket === undefined || Number(bucket.tokens) !== count) return [];
@@ -96,7 +102,9 @@ function bucketCalls({ store }: LimitState, key: Key, count: number | undefined,
   return lease?.ttlMs === undefined ? [] : [{ periodMs, endMs: lease.deadlineMs - lease.ttlMs + periodMs }];
 }
 
-/** Returns those of a window's first calls that had this count, or that are marked as fixed and had a period near `ttlMs`. */
+/**
+ * Returns the calls in a sliding window's first slots whose limit was `count`, or that are marked as having a fixed period near `ttlMs`.
+ */
 function windowCalls({ store }: LimitState, prefix: Key, count: number, ttlMs: number): EarlierCall[] {
   const { tree, record, versions } = store.keyspace;
   const cursor = new Cursor(tree.root, versions, slotRange(prefix), true);

@@ -1,12 +1,12 @@
 /**
  * Gives each period of a rate limit's name its own keys, so that "10 a second" and "100 an hour" do not count in each other's state.
  *
- *     quorate/limits/NAME/bucket, NAME/0, ...                    the plain keys, for the period that finds them unused
+ *     quorate/limits/NAME/bucket, NAME/0, ...                    the default keys, for the period that finds them unused
  *     quorate/limits/NAME/@1000ms/bucket, NAME/@1000ms/0, ...    the keys of any other period, until they have expired
  *
  * A period that counts down is an exception: it stays at the keys with which it began (limit-countdowns.ts).
  *
- * A client always names the plain keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
+ * A client always names the default keys, and the leader replaces them before it proposes the check. Applying an entry therefore knows
  * nothing of periods, and members of every release apply it alike. A name with one period has the same keys under every leader.
  */
 import { arePeriodsApart, BUCKET_KEY, numberIn, periodPrefix, periodsRange } from '@quorate/proto/updates';
@@ -25,14 +25,14 @@ import {
 import { slotLease, withoutCount } from './take-slot.js';
 import { bucketPeriod } from './take-token.js';
 
-/** Returns the command with each check at the keys of its period, or the same object if no check changes. */
+/** Redirects each rate limit check in the command to the keys of its period. Returns the same object if nothing changes. */
 export function withPeriodKeys(state: LimitState, command: Command): Command {
   const { operation } = command;
   if (operation.kind === 'put') {
     const put = atPeriodKey(state, operation);
     return put === operation ? command : { ...command, operation: put };
   }
-  // A condition may be about the key that the check names.
+  // Leave a transaction with compares unchanged, because a compare may refer to the check's original key.
   if (operation.kind !== 'txn' || operation.compares.length > 0) return command;
   const success = operation.success.map((one) => (one.kind === 'put' ? atPeriodKey(state, one) : one));
   const isSame = success.every((one, at) => one === operation.success[at]);
@@ -49,8 +49,8 @@ function atPeriodKey(state: LimitState, put: PutOperation): PutOperation {
   const chosen = periodKey(state, prefix, suffix, update);
   const isSecond = chosen !== key && followsShorterLimit(state, prefix, suffix, update);
   let lease = isSecond ? withoutCount(put.lease) : put.lease;
-  // A check's lease id records the count, so only 52 of its bits are random. Among a million slots, one check in five billion draws an id
-  // that is in use. That check would fail, so it gets another id.
+  // The lease id of a rate limit check encodes the limit's count, so only 52 of its bits are random. Among a million slots, one check in
+  // five billion draws an id that is in use. That check would fail, so it gets another id.
   if (state.store.keyspace.leases.has(lease)) lease = slotLease(lease, update.slots ?? update.tokens ?? 0);
   return chosen === key && lease === put.lease ? put : { ...put, key: chosen, lease };
 }
@@ -61,7 +61,7 @@ function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpd
     state.pending?.(at)?.ttlMs ??
     (check.tokens === undefined ? windowPeriod(keyspace, at) : bucketPeriod(keyspace, at));
   const [plain, own] = [prefix + suffix, periodPrefix(prefix, check.ttlMs) + suffix];
-  // A period stays at its own keys when the plain ones expire, or its earlier calls would no longer count.
+  // A period that has its own keys keeps using them after the default keys expire, or its earlier calls would no longer count.
   if ((mayHavePeriods(keyspace, prefix) ? periodAt(own) : state.pending?.(own)) !== undefined) return own;
   const plainMs = periodAt(plain);
   if (plainMs === check.ttlMs || (plainMs !== undefined && isCountdownAt(state, plain, check))) return plain;
@@ -70,7 +70,7 @@ function periodKey(state: LimitState, prefix: Key, suffix: string, check: PutUpd
   return plainMs !== undefined && arePeriodsApart(plainMs, check.ttlMs) ? own : plain;
 }
 
-/** Most names have one period. A busy limit's index remembers that, which saves each check a search of the tree. */
+/** Most rate limits have one period. A busy limit's index caches that, which saves each check a search of the tree. */
 function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boolean {
   const index = slots.kept(prefix);
   if (index !== undefined && index.hasPeriods === undefined) {
@@ -80,7 +80,9 @@ function mayHavePeriods({ tree, versions, slots }: Keyspace, prefix: Key): boole
   return index?.hasPeriods ?? true;
 }
 
-/** A slot's value is its period. The empty slots of the oldest clients count for any period. */
+/**
+ * Returns a sliding window's period, which each slot stores as its value. The oldest clients write empty values, which match any period.
+ */
 function windowPeriod({ slots, record }: Keyspace, prefix: Key): number | undefined {
   const index = slots.kept(prefix);
   if (index?.periodMs !== undefined) return index.periodMs;

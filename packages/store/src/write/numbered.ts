@@ -1,4 +1,4 @@
-/** Applies a command that has a ticket, unless its session has a result under that number. */
+/** Deduplicates retried writes: applies a command with a request id only if its session has no cached result for that id. */
 import { isControl } from '../codec/control.js';
 import { type Author, SYSTEM } from '../model/auth-types.js';
 import { SINCE } from '../model/features.js';
@@ -24,7 +24,7 @@ export class NumberedCommands {
   /** `apply` runs the command. The caller must have checked the author's permissions. */
   apply(command: Command, ticket: Ticket, apply: (reads: KeptReads) => Applied): Applied {
     const { operation, author } = command;
-    // Every member's estimate of cluster time counts on every stamp, also on that of a repetition.
+    // Advance cluster time even for a duplicate, because every member's estimate of cluster time relies on every timestamp.
     if (isControl(operation)) this.#control.advance(operation);
     const session = this.sessions.enter(this.#userOf(author), ticket, this.#nowMs);
     if (session === undefined) return refused('session-lost');
@@ -41,7 +41,7 @@ export class NumberedCommands {
     return response === applied.response ? applied : { ...applied, response };
   }
 
-  /** Returns the session of a ticket that has no result yet. The caller must then run the write, and call keep(). */
+  /** Returns the request's session if the request has no cached result yet. The caller must then run the write, and call cacheResult(). */
   enterFirst(author: Author | undefined, ticket: Ticket): Session | undefined {
     const session = this.sessions.enter(this.#userOf(author), ticket, this.#nowMs);
     return session?.results.has(ticket.number) === false ? session : undefined;
@@ -56,18 +56,18 @@ export class NumberedCommands {
     return ticket !== undefined && this.sessions.has(this.#userOf(author), ticket);
   }
 
-  /** Returns a start for which a new session of this user is accepted. */
+  /** Returns a start time with which a new session of this user is accepted. */
   openingMs(user: string | undefined): number {
     return this.sessions.openingMs(this.#hasUsers ? (user ?? '') : '', this.#nowMs);
   }
 
-  /** Ends the idle sessions. Call this after each date entry of the log. */
+  /** Ends the idle sessions. Call this after each wall-clock entry of the log. */
   expire(): void {
-    // Earlier snapshots have no room for the sessions' date.
+    // Snapshots of earlier cluster versions cannot store the time of the last expiry.
     if (this.#control.clusterVersion >= SINCE.sessions) this.sessions.expire(this.#nowMs);
   }
 
-  /** A raised revision leaves the store without dates for a moment. */
+  /** The latest wall-clock time in the log. raiseRevision() clears those times, so fall back to the time of the last expiry. */
   get #nowMs(): number {
     return this.#control.revisionDates.latestMs ?? this.sessions.dateMs;
   }

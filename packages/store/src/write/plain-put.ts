@@ -1,6 +1,6 @@
 /**
- * Runs a plain put (codec/plain-put.ts) without a Writer, which is built for commands that can fail halfway. This path knows no errors: it
- * takes only a put that succeeds, and leaves every other to Store.apply(). A property test compares the two.
+ * Runs a plain put (codec/plain-put.ts) without a KeyspaceWriter, which is built for commands that can fail halfway. This fast path handles
+ * no errors: it takes only a put that succeeds, and leaves every other to Store.apply(). A property test compares the two.
  */
 import type { PlainPut } from '../codec/plain-put.js';
 import type { Keyspace } from '../keyspace/keyspace.js';
@@ -12,7 +12,7 @@ import { grantRefusal, updatedLease } from './key-ttl.js';
 import { validateOperation } from './txn.js';
 import { NO_EVENTS } from './writer.js';
 
-/** Returns whether nothing but its ticket could refuse the put. */
+/** Whether the put passes all checks, apart from the check of its request id. */
 export function isUnhindered(keyspace: Keyspace, control: Control, { operation, author }: PlainPut): boolean {
   const { rights } = control;
   if ((validateOperation(operation, 0) ?? control.alarmAgainst(operation)) !== undefined) return false;
@@ -22,7 +22,7 @@ export function isUnhindered(keyspace: Keyspace, control: Control, { operation, 
   );
 }
 
-/** Writes the key at `revision`. The response lacks the previous pair unless `isRead` says that somebody may read it. */
+/** Writes the key at `revision`. The response lacks the previous key-value unless `isRead` says that somebody may read it. */
 export function runPlainPut(
   keyspace: Keyspace,
   control: Control,

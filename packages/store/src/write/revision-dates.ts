@@ -1,8 +1,9 @@
 /**
- * The dates of the revisions in the history, to the second. They are part of the replicated state from cluster version 6 on.
+ * The wall-clock times of the revisions in the history, to the second. They are part of the replicated state from cluster version 6 on.
  *
- * The leader puts its date into the log before the first write of each second. An entry here holds that second and the store's revision
- * at that point. The revisions after it, up to the next entry's revision, were made in that second. Earlier revisions have no date.
+ * The leader puts its wall-clock time into the log before the first write of each second. An entry here holds that second and the store's
+ * revision at that point. The revisions after it, up to the next entry's revision, were made in that second. Earlier revisions have no
+ * known time.
  *
  *     snapshot   for each entry, oldest first: revision varint | second varint, both as the difference from the entry before
  */
@@ -24,10 +25,13 @@ export interface DateColumns {
 
 export const NO_DATE_ENTRIES: DateColumns = { revisions: [], seconds: [] };
 
-/** The part of RevisionDates that changes nothing. */
+/** The read-only part of RevisionDates. */
 export type Dates = Pick<RevisionDates, 'dateOf' | 'revisionAt' | 'earliestMs' | 'latestMs' | 'doubtOf'>;
 
-/** A clock showed the second `from` when revisions were already dated `until`. Revisions with a date between the two may be older. */
+/**
+ * Evidence of clock skew: a clock showed the second `from` when revisions already had the later time `until`. Revisions with a time between
+ * the two may be older than recorded.
+ */
 export interface Doubt {
   readonly from: number;
   readonly until: number;
@@ -36,7 +40,7 @@ export interface Doubt {
 export class RevisionDates {
   readonly #revisions: number[];
   readonly #seconds: number[];
-  /** Ascending. The doubts are this member's own memory, and no part of the replicated state or of a snapshot. */
+  /** Observed clock skews, in ascending order. They are local to this member, and not part of the replicated state or of a snapshot. */
   #doubts: Doubt[] = [];
 
   constructor({ revisions, seconds }: DateColumns = NO_DATE_ENTRIES) {
@@ -49,19 +53,19 @@ export class RevisionDates {
     return { revisions: this.#revisions.slice(), seconds: this.#seconds.slice() };
   }
 
-  /** The earliest date that revisionAt() knows, or undefined if there are no dates. */
+  /** The earliest wall-clock time that revisionAt() can resolve, or undefined if there are no entries. */
   get earliestMs(): number | undefined {
     const [first] = this.#seconds;
     return first === undefined ? undefined : 1000 * (first + 1);
   }
 
-  /** The date that the next revision would get, or undefined if there are no dates. */
+  /** The wall-clock time that the next revision would get, or undefined if there are no entries. */
   get latestMs(): number | undefined {
     const last = this.#seconds.at(-1);
     return last === undefined ? undefined : 1000 * last;
   }
 
-  /** Notes that the store's next revisions are made in `second`. Dates never go back: an earlier second leaves the latest in force. */
+  /** Records that the next revisions are made in `second`. Times never go back: an earlier second leaves the latest in effect. */
   note(
     second: number,
     { revision, compactRevision }: { readonly revision: number; readonly compactRevision: number },
@@ -70,7 +74,8 @@ export class RevisionDates {
     const latest = seconds.at(-1) ?? -1;
     if (second === latest || second > SECOND_MAX) return;
     if (second < latest) {
-      // A clock that was once far ahead would otherwise decide all dates for good. Its date ends when a compaction has passed it.
+      // Accept the earlier time once a compaction has passed the last entry. Otherwise a clock that was once far ahead would determine all
+      // times forever.
       this.clockShows(second);
       if ((revisions.at(-1) as number) >= compactRevision) return;
       this.clear();
@@ -84,7 +89,9 @@ export class RevisionDates {
     seconds.push(second);
   }
 
-  /** Remembers a clock that is behind the latest date. A single second is no evidence, because clocks do not tick together. */
+  /**
+   * Records a clock skew if `second` is before the latest entry. One second of difference is ignored, because clocks do not tick together.
+   */
   clockShows(second: number): void {
     const until = this.#seconds.at(-1) ?? -1;
     if (second >= until - 1) return;
@@ -93,12 +100,12 @@ export class RevisionDates {
     this.#doubts.push({ from, until });
   }
 
-  /** Returns the reason to doubt a revision's date, if this member has seen one. */
+  /** Returns the clock skew that makes this time unreliable, if this member has seen one. */
   doubtOf(dateMs: number): Doubt | undefined {
     return this.#doubts.find(({ from, until }) => 1000 * from < dateMs && dateMs <= 1000 * until);
   }
 
-  /** Drops the dates of the revisions before `compactRevision`. */
+  /** Drops the times of the revisions before `compactRevision`. */
   compacted(compactRevision: number): void {
     this.#dropOldest(Math.max(0, this.#entryOf(compactRevision)));
   }
@@ -123,7 +130,7 @@ export class RevisionDates {
     return earlier === 0 ? undefined : (this.#revisions[earlier] ?? latest);
   }
 
-  /** The position of the entry that dates the revision, or -1. */
+  /** The index of the entry that holds the revision's time, or -1. */
   #entryOf(revision: number): number {
     return countBelow(this.#revisions.length, (at) => (this.#revisions[at] as number) < revision) - 1;
   }
@@ -149,7 +156,7 @@ export function decodeDates(platform: Platform, bytes: Uint8Array, storeRevision
   const reader = new FieldReader(platform, bytes, 0, bytes.length);
   const revisions: number[] = [];
   const seconds: number[] = [];
-  // The reader's error for a cut number would make the snapshot's reader wait for more bytes.
+  // Check for a truncated varint here, because a StoreTruncatedError would make the snapshot reader wait for more bytes.
   if ((bytes.at(-1) ?? 0) >= 0x80) throw new StoreCodecError('the dates of revisions are cut');
   while (reader.remaining > 0) {
     const revision = reader.varint() + (revisions.at(-1) ?? 0);

@@ -1,6 +1,6 @@
 /**
- * Bounds the keys that one transaction compares or searches for slots. Every member visits them in one turn, and a request of a few
- * kilobytes may name the same keys thousands of times.
+ * Bounds the keys that one transaction compares or scans for rate limit slots. Every member visits them without yielding, and a request of
+ * a few kilobytes may name the same keys thousands of times.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { mayKeepIndex, slotRange } from '../keyspace/slots.js';
@@ -8,16 +8,19 @@ import { SINCE } from '../model/features.js';
 import type { Key, KeyRange, Operation, TxnOperation } from '../model/types.js';
 import { countLatest } from '../read/read-view.js';
 
-/** So many keys take about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
+/** Scanning this many keys takes about 100 ms. The costliest range does not count, so that one comparison works in a store of any size. */
 export const SCANNED_KEYS_MAX = 1_000_000;
-/** A live key may lie among 63 deleted ones. More scans than this are charged for that, because the writes just before them may arrange it. */
+/**
+ * A transaction with more scans than this is charged SPARSE_WEIGHT times as much, because the preceding writes may have left each live key
+ * among 63 deleted ones.
+ */
 const MANY_SCANS = 128;
 const SPARSE_WEIGHT = 8;
-/** A slot of a rate limit is parsed and indexed, which takes as long as so many plain visits of a key. */
+/** A slot of a rate limit is parsed and indexed, which takes as long as this many plain visits of a key. */
 const SLOT_WEIGHT = 4;
-/** Most keys in the limits of one write that keep no index. Each check indexes those keys, in memory that no quota counts. */
+/** Maximum keys in one write's rate limits with no cacheable index. Each check indexes them, in memory that no quota counts. */
 const UNINDEXED_KEYS_MAX = 16_384;
-/** Bytes of a compared value that take as long as the visit of its key. */
+/** Comparing this many bytes of a value takes as long as visiting one key. */
 const VALUE_BYTES = 256;
 
 export interface Scan {
@@ -41,7 +44,8 @@ export function scansOf(txn: TxnOperation): Scan[] {
     }
   };
   visit(txn);
-  // Limits that do not lie within each other visit no key twice. A client gathers 32 checks, and far more cost time for each index too.
+  // Count only rate limits with nested prefixes, because the others visit no key twice. Above MANY_SCANS count all, because each index
+  // costs time too. A client batches only 32 checks.
   let outer: Key | undefined;
   for (const prefix of limits.toSorted()) {
     if (limits.length > MANY_SCANS || (outer !== undefined && prefix.startsWith(outer)))
@@ -51,7 +55,7 @@ export function scansOf(txn: TxnOperation): Scan[] {
   return scans;
 }
 
-/** Returns the work of the scans in keys, or undefined if that is too much. */
+/** Returns the scans' total work in keys, or undefined if it exceeds SCANNED_KEYS_MAX even without the largest scan. */
 export function totalWork(scans: readonly Scan[], workOf: (scan: Scan) => number): number | undefined {
   let [total, largest] = [0, 0];
   for (const scan of scans) {

@@ -1,19 +1,20 @@
 /**
- * Client sessions: the numbers and results of recent writes, by which a repeated write is applied only once
+ * Client sessions: the sequence numbers and results of recent writes, so that a retried write is applied only once
  * (docs/internals/decisions/0041-client-sessions.md).
  *
  * In a snapshot, numbers are varints and every list begins with its length:
  *
- *     date | forgotten | users, each: name | forgotten | sessions, longest idle first, each: id | since | used | lowest | results, each: number | result
+ *     date | forgotten | users, each: name | forgotten | sessions, longest idle first, each: id | since | used | lowest | results, each:
+ *     number | result
  */
 import { VARINT_BYTES_MAX } from '@quorate/common/integers';
 import { ByteWriter, FieldReader, StoreCodecError } from '../bytes/bytes.js';
 import type { Platform } from '../model/platform.js';
 import type { Ticket } from '../model/types.js';
 
-/** Milliseconds for which a session outlasts its last write. */
+/** Idle time after which a session expires. */
 export const SESSION_MS = 600_000;
-/** Milliseconds by which a session's start may lie ahead. Forgetting a later one would lock out the clients whose clocks are right. */
+/** How far a session's start may be in the future. Evicting a later session would lock out the clients with correct clocks. */
 const AHEAD_MS_MAX = 60_000;
 export const SESSIONS_BYTES_MAX: number = 8 * 1024 * 1024;
 export const SESSION_BYTES_MAX: number = 2 * 1024 * 1024;
@@ -29,28 +30,28 @@ export interface Session {
   readonly sinceMs: number;
   readonly owner: Owner;
   usedMs: number;
-  /** Lower numbers are refused, because their results are gone. */
+  /** The lowest sequence number that is accepted. The results of lower numbers have been dropped. */
   lowest: number;
-  /** By number, as kept-results.ts encodes them. A string, unlike a small array, pins no larger buffer. */
+  /** Cached results by sequence number, as cached-results.ts encodes them. A string, unlike a small array, pins no larger buffer. */
   readonly results: Map<number, string>;
   bytes: number;
 }
 
-/** The sessions of one user. Each user has a `forgottenMs` of its own, so that a flood of sessions locks nobody else out. */
+/** The sessions of one user. Each user has an `evictedStartMs` of its own, so that a flood of sessions locks nobody else out. */
 interface Owner {
   readonly user: string;
-  /** The latest start of a forgotten session. */
+  /** The latest start time of any evicted session. A new session must start later. */
   forgottenMs: number;
-  /** By id, longest idle first. */
+  /** Sessions by id, longest idle first. */
   readonly sessions: Map<number, Session>;
   bytes: number;
 }
 
 export class Sessions {
-  /** Like Owner.forgottenMs, for the users who have left the table. */
+  /** Like UserSessions.evictedStartMs, for the users who have been removed from the table. */
   #forgottenMs = 0;
   readonly #owners = new Map<string, Owner>();
-  /** The date of the last call to expire(). */
+  /** The wall-clock time of the last call to expire(). */
   dateMs = 0;
   bytes = 0;
 
@@ -58,7 +59,7 @@ export class Sessions {
     return [...this.#owners.values()].reduce((sum, { sessions }) => sum + sessions.size, 0);
   }
 
-  /** Returns a start for which a new session of `user` is accepted. */
+  /** Returns a start time with which a new session of `user` is accepted. */
   openingMs(user: string, nowMs: number): number {
     return Math.max(nowMs, this.#forgottenOf(user) + 1);
   }
@@ -67,13 +68,13 @@ export class Sessions {
     return Math.max(this.#forgottenMs, this.#owners.get(user)?.forgottenMs ?? 0);
   }
 
-  /** Whether the ticket's write has been applied, and would be recognised. */
+  /** Whether the write with this request id has been applied, and its result is still cached. */
   has(user: string, { session, sinceMs, number }: Ticket): boolean {
     const known = this.#owners.get(user)?.sessions.get(session);
     return known?.sinceMs === sinceMs && known.results.has(number);
   }
 
-  /** Returns the ticket's session, which is opened if it is new. Returns undefined if the write's result may have been forgotten. */
+  /** Returns the request id's session, which is opened if it is new. Returns undefined if the write's result may have been evicted. */
   enter(user: string, ticket: Ticket, nowMs: number): Session | undefined {
     const session = this.#owners.get(user)?.sessions.get(ticket.session) ?? this.#open(user, ticket, nowMs);
     if (session?.sinceMs !== ticket.sinceMs || ticket.number < session.lowest) return undefined;
@@ -104,7 +105,7 @@ export class Sessions {
     return session;
   }
 
-  /** Records the result of a write for which enter() has just returned `session`. */
+  /** Records the result of a write for which getOrOpen() has just returned `session`. */
   keep(session: Session, number: number, result: string): void {
     this.#set(session, number, result);
     while (session.bytes > SESSION_BYTES_MAX) this.#raise(session, first(session.results.keys()) + 1);
@@ -116,7 +117,7 @@ export class Sessions {
     this.#charge(session, RESULT_BYTES + result.length);
   }
 
-  /** A writer that has half of everything needs no search, which is the usual case. */
+  /** Returns the user whose sessions take the most memory. Usually the writing user has at least half, which saves the search. */
   #heaviest(writer: Owner): Owner {
     if (2 * writer.bytes >= this.bytes) return writer;
     let heaviest = writer;
@@ -153,7 +154,7 @@ export class Sessions {
     this.#charge(session, -session.bytes);
   }
 
-  /** Ends the idle sessions. Call this at each date in the log. A date that has gone back counts as time that has passed. */
+  /** Ends the idle sessions. Call this for each wall-clock entry in the log. A backward jump of the clock counts as elapsed time. */
   expire(nowMs: number): void {
     this.dateMs = nowMs;
     for (const owner of this.#owners.values()) {
@@ -165,7 +166,7 @@ export class Sessions {
     }
   }
 
-  /** Whether the session has not ended since enter() returned it. */
+  /** Whether the session has not ended since getOrOpen() returned it. */
   isOpen(session: Session): boolean {
     return session.owner.sessions.get(session.id) === session;
   }
@@ -190,7 +191,7 @@ export class Sessions {
   encode(platform: Platform): Uint8Array {
     const owners = [...this.#owners.values()];
     const namesBytes = owners.reduce((sum, { user }) => sum + user.length + 3 * VARINT_BYTES_MAX, 0);
-    // Every session and result is charged more than its encoding takes.
+    // `this.bytes` is a safe buffer size, because it exceeds the encoded size of every session and result.
     const writer = new ByteWriter(platform, 3 * VARINT_BYTES_MAX + namesBytes + this.bytes);
     writer.varint(this.dateMs);
     writer.varint(this.#forgottenMs);
@@ -218,7 +219,7 @@ export class Sessions {
       for (let owners = reader.varint(); owners > 0; owners--) table.#readOwner(reader);
       reader.finish();
     } catch (error) {
-      // A reader of a stream would take a truncated table for a reason to wait.
+      // Do not let a StoreTruncatedError escape, because the snapshot reader would wait for more bytes.
       throw new StoreCodecError(`the sessions are malformed: ${(error as Error).message}`);
     }
     return table;

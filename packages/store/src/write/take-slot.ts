@@ -1,6 +1,6 @@
 /**
- * Decides a check of a rate limit: a put with PutUpdate.slots. Each allowed call holds one slot (keyspace/slots.ts) for the put's TTL, so
- * no window of that length has more calls than the limit has slots.
+ * Evaluates a sliding-window rate limit: a put with PutUpdate.slots. Each allowed call holds one slot (keyspace/slots.ts) for the put's
+ * TTL, so no window of that length has more calls than the limit has slots.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import type { SlotIndex } from '../keyspace/slots.js';
@@ -21,7 +21,7 @@ export function textBytes(value: number | bigint | string): Uint8Array {
   return bytes;
 }
 
-/** The lowest bits of a slot's lease id hold the limit's count, modulo a prime so that round counts differ. */
+/** The lowest bits of a slot's lease id hold the rate limit's count (calls per period), modulo a prime so that round counts differ. */
 const COUNT_BITS = 10n;
 const COUNT_MODULUS = 1_021;
 
@@ -33,7 +33,7 @@ export function slotLease(random: LeaseId, count: number): LeaseId {
   return BigInt.asUintN(63, random << COUNT_BITS) | BigInt(1 + (count % COUNT_MODULUS));
 }
 
-/** Removes the count from a lease id. That marks the call as one of the longer of two fixed limits. */
+/** Clears the count from a lease id, which marks the call as belonging to the longer of two fixed-period rate limits. */
 export function withoutCount(lease: LeaseId): LeaseId {
   return (lease >> COUNT_BITS) << COUNT_BITS;
 }
@@ -49,7 +49,7 @@ export function decideSlot(
   { slots, ttlMs }: { readonly slots: number; readonly ttlMs: number },
   { size, oldest, lowestFree }: SlotIndex,
 ): LimitDecision {
-  // A slot's value is its TTL, from which clients without this operation tell how long to wait.
+  // A slot's value is its TTL, from which clients without this operation compute how long to wait.
   const take = (key: Key, free: number): LimitDecision => ({
     put: putOf(key, textBytes(ttlMs), { lease, update: { computation: undefined, ttlMs } }),
     value: textBytes(free),
@@ -59,7 +59,7 @@ export function decideSlot(
   keyspace.record.read(keyspace.tree.find(key));
   const holder = keyspace.leases.get(keyspace.record.lease);
   const leftMs = holder === undefined ? ttlMs : time.leftMs(holder);
-  // The leader deletes keys only at its ticks. Taking over a slot whose time has passed keeps the limit exact to the millisecond.
+  // The leader deletes expired keys only periodically. Reusing an expired slot keeps the limit exact to the millisecond.
   if (leftMs <= 0 && size === slots && oldest < slots) return take(key, 0);
   return { put: undefined, value: textBytes(-Math.max(1, leftMs)) };
 }

@@ -1,10 +1,12 @@
 /**
- * Decides a check of a token bucket: a put with PutUpdate.tokens. The bucket holds `tokens` tokens, and refills evenly in the put's TTL.
+ * Evaluates a token-bucket rate limit: a put with PutUpdate.tokens. The bucket holds `tokens` tokens, and refills evenly in the put's TTL.
  *
  * The bucket is one key that expires when the bucket is full again, so the time left on its lease says how many tokens are missing (the
- * generic cell rate algorithm). Its value is `TOKENS/MS/SPARE`: the limit of the last allowed check, and what rounding the TTL up has added.
+ * generic cell rate algorithm). Its value is `TOKENS/MS/SPARE`: the limit of the last allowed check, and what rounding the TTL up has
+ * added.
  *
- * The missing amount is an integer, in units of which a token has MS and a millisecond has TOKENS. No rounding error can thus add up.
+ * The missing amount is an integer, scaled so that a token is MS units and each millisecond refills TOKENS units. No rounding error can
+ * thus add up.
  */
 import type { Keyspace } from '../keyspace/keyspace.js';
 import { isTombstone, NO_VERSION } from '../keyspace/versions.js';
@@ -33,7 +35,7 @@ interface StoredBucket {
   readonly spare: string;
 }
 
-/** Returns the lease of a bucket and the parts of its value, or undefined if the key is no bucket. */
+/** Returns the lease of a bucket and the parts of its value, or undefined if the key is not a token bucket. */
 export function storedBucket({ tree, record, leases }: Keyspace, key: Key): StoredBucket | undefined {
   const head = tree.find(key);
   if (head === NO_VERSION || isTombstone(head)) return undefined;
@@ -53,7 +55,7 @@ export function bucketPeriod(keyspace: Keyspace, key: Key): number | undefined {
   return stored && Number(stored.ms);
 }
 
-/** Returns undefined for a full bucket. A key that is no bucket counts as a full one. */
+/** Returns undefined for a full bucket. A key that is not a token bucket counts as a full one. */
 function bucketAt(keyspace: Keyspace, time: Pick<Control, 'leftMs'>, key: Key): Bucket | undefined {
   const stored = storedBucket(keyspace, key);
   if (stored === undefined) return undefined;

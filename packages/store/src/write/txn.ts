@@ -9,7 +9,8 @@
  *   has already seen. Its order is: the branch's own deletes, each nested transaction in turn, and the branch's own puts.
  * - The check ignores a delete whose `rangeEnd` is '\0'.
  *
- * The slot of a rate limit has no key yet. The writer therefore refuses a second put of that key, and lets a delete pass.
+ * The key that a rate limit check writes is unknown at this point. KeyspaceWriter therefore rejects a second put of that key, and allows a
+ * delete.
  */
 import { unreachable } from '../bytes/bytes.js';
 import { Cursor, EVERY_KEY_FROM } from '../keyspace/cursor.js';

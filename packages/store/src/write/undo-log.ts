@@ -1,5 +1,5 @@
 /**
- * Takes back the changes of a transaction that fails halfway. The work is at most that of the changes themselves, so a lazy deletion stays
+ * Rolls back the changes of a transaction that fails halfway. The work is at most that of the changes themselves, so a lazy deletion stays
  * lazy.
  *
  * Single changes are taken out of the tree one by one. That cannot be done for a lazy deletion, so the tree is frozen before the first one,

@@ -1,8 +1,8 @@
 /**
  * Executes a command's puts, deletes and range reads at a single revision. Reads see the command's earlier writes [E12].
  *
- * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, `out-of-bounds`, and errors about a key
- * that the same transaction has deleted or taken as a slot. The writer keeps an undo log whenever such an error is possible.
+ * Nearly all errors are detected before the first write. The exceptions are `too-many-keys`, `out-of-bounds`, and errors about a key that
+ * the same transaction has deleted or written as a rate limit's slot. The writer keeps an undo log whenever such an error is possible.
  */
 
 import { isWithin } from '@quorate/proto/counter-bounds';
@@ -73,7 +73,7 @@ interface Computed {
   readonly value: Uint8Array;
 }
 
-/** Steps, of about 100 ms in all, after which a command reads no more. Its longest read does not count, so that one works in any store. */
+/** Maximum steps (about 100 ms) for a command's range reads, excluding the longest, so that one read works in any store. */
 const SCAN_STEPS_MAX = 1_000_000;
 /** Bytes of a key that count as one more result. A response copies its keys, and shares its values with the store. */
 const RESULT_KEY_BYTES = 256;
@@ -84,11 +84,11 @@ export interface OutputDemand {
   readonly watchedWithin: ((range: KeyRange) => readonly KeyRange[]) | undefined;
   readonly eventsMax: number;
   readonly deferredKeysMin: number;
-  /** 0 on a member where nobody awaits the response. */
+  /** Maximum number of key-values in the response; 0 on a member where no caller awaits the response. */
   readonly resultsMax: number;
   /** Defined if large reads may be postponed (long-response.ts). */
   readonly walkNow: WalkNow | undefined;
-  /** Defined if the command has a ticket. Its small reads are then done whatever the other fields say. */
+  /** Defined if the command has a request id. Its small reads are then done whatever the other fields say. */
   readonly kept: KeptReads | undefined;
 }
 
@@ -120,11 +120,11 @@ export class KeyspaceWriter {
   #computedBytes = 0;
   /** Maximum number of leases that the command can grant. */
   #grantsMax = 0;
-  /** For the id of each such lease, whether several puts give it. */
+  /** For each lease id that the command may grant, whether several puts specify it. */
   #isShared: Map<LeaseId, boolean> | undefined;
   /**
-   * True if a put may fail in the middle of a transaction: it may pass its bounds, or an earlier operation may delete the key that the put
-   * requires, or take the key as the slot of a rate limit.
+   * True if a put may fail in the middle of a transaction: it may exceed its bounds, or an earlier operation may delete the key that the
+   * put requires, or take the key as the slot of a rate limit.
    */
   #mayFail = false;
   /** The running transaction, if the command is one. */
