@@ -2,8 +2,8 @@
  * Compatibility code, frozen: guesses whether a rate limit's `perMs` counts down, as the time until midnight does. Programs for releases
  * without `resetAt` rely on these results. No rule can tell every countdown from two limits, so do not refine the rules.
  *
- * A countdown has a new period at each step, and stays at the keys with which it began. It differs from a second limit in that it has the
- * count of the earlier calls, and ends when they do.
+ * A countdown has a new period at each step, and keeps using the keys of its first call. It differs from a second limit in that it has the
+ * same `count` as the earlier calls, and its period ends when theirs does.
  *
  * By that rule, "5 a minute" would look like the last step of "5 an hour". So if the hour's check directly follows the minute's, its call
  * is marked as fixed, and the minute's later checks ignore it. A countdown's first call after midnight may get that mark too, because it
@@ -17,10 +17,10 @@
  * - A token bucket refills faster as its period shrinks, and so allows several times its count.
  */
 
-/** Most milliseconds by which the clocks and delays of a countdown's callers may differ. */
+/** Maximum difference in clocks and delays between the callers of a rate limit whose period counts down. */
 const SKEW_MS_MAX = 5_000;
 
-/** Most milliseconds between the checks of one call that has two limits. */
+/** Maximum time between the two checks of a call that has two rate limits. */
 const TOGETHER_MS_MAX = 1_000;
 
 /** Whether two periods differ by less than a fifth, as the early steps of a countdown do. */

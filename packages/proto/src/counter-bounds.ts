@@ -1,8 +1,9 @@
 /**
  * The bounds of an increment, as requests and errors carry them.
  *
- * A put with bounds has a `change` of its own, because a server that does not know the fields `min` and `max` would ignore them. Its
- * refusal names the put by its position among the request's bounded increments: a key may be too long for a trailer or a session's result.
+ * A put with bounds has a separate `change` value, because a server that does not know the fields `min` and `max` would ignore them. The
+ * error identifies the put by its position among the request's bounded increments: a key may be too long for a gRPC trailer or a session's
+ * cached result.
  */
 import { numberIn } from './updates.js';
 
@@ -21,7 +22,7 @@ function boundIn(text: string | undefined, absent: number): number {
   return /^-?\d{1,16}$/.test(text) ? Number(text) + 0 : Number.NaN;
 }
 
-/** Parses a put's fields. Returns undefined if one of them is no safe integer. */
+/** Parses a put's `min` and `max`. Returns undefined if either is not a safe integer. */
 export function boundsIn(put: {
   readonly min?: string | undefined;
   readonly max?: string | undefined;
@@ -36,7 +37,7 @@ export function isWithin({ min, max }: CounterBounds, value: Uint8Array): boolea
   return number >= min && number <= max;
 }
 
-/** `position` counts from 0, through the branch `success` and then `failure`, and through each nested transaction where it stands. */
+/** `position` is the zero-based index among the request's bounded increments, depth first, with `success` before `failure`. */
 export function outOfBoundsMessage(position: number): string {
   return `bounded increment ${position} would pass its min or max`;
 }

@@ -1,6 +1,6 @@
 /**
- * Finds the code of an error that came without one: from etcd, a proxy, gRPC itself, or a member up to release 0.7.0. No other file of a
- * client may match an error's text. A new refusal needs a code in refusals.ts, and nothing here.
+ * Infers the refusal code (refusals.ts) of an error that came without one: from etcd, a proxy, gRPC itself, or a member up to release
+ * 0.7.0. No other client file may match on error messages. A new error needs a code in refusals.ts, and nothing here.
  */
 import { ETCD_ERRORS, etcdErrorNameOf } from './etcd-errors.js';
 import { REFUSALS, type RefusalCode } from './refusals.js';
@@ -14,7 +14,7 @@ export interface ErrorStatus {
   readonly refusal?: string | undefined;
 }
 
-/** The budget of release 0.7.0 sends these texts with UNAVAILABLE if the request may have been served. */
+/** Overload errors. Release 0.7.0 sends these messages with UNAVAILABLE if the request may have been executed. */
 const NO_ROOM = /^too many (requests and watches|requests under way|probes):/;
 
 const TEXTS: readonly (readonly [RegExp, RefusalCode])[] = [
@@ -27,7 +27,7 @@ const TEXTS: readonly (readonly [RegExp, RefusalCode])[] = [
   [/^etcdserver: applied, but its answer has /, 'AnswerTooLarge'],
 ];
 
-/** The texts that count only with INVALID_ARGUMENT. */
+/** Message patterns that apply only if the gRPC status is INVALID_ARGUMENT. */
 const INVALID_TEXTS: typeof TEXTS = [
   [/change is \d|invalid value for enum field|needs cluster version/, 'NeedsUpgrade'],
   [/^etcdserver: too many operations/, 'TooManyOps'],
@@ -57,7 +57,7 @@ export function refusalOf({ grpcCode, message, refusal }: ErrorStatus): RefusalC
   return name ?? texts.find(([text]) => text.test(message))?.[1] ?? BY_STATUS[grpcCode] ?? 'Failed';
 }
 
-/** Returns the code of an invalid request. A leader sends its followers only the text, whether it lacks a feature or keeps to a limit. */
+/** Infers an invalid request's code. A leader sends followers only the message, for a missing feature as for an exceeded limit. */
 export function refusalOfInvalid(message: string): RefusalCode {
   return refusalOf({ grpcCode: GRPC_CODES.INVALID_ARGUMENT, message });
 }

@@ -10,9 +10,9 @@ export const REFUSAL_TRAILER = 'quorate-refusal';
 export interface Refusal {
   /** Whether the request was applied: `rejected` and `invalid` promise that it was not. */
   readonly outcome: 'rejected' | 'invalid' | 'unknown';
-  /** When the same request may succeed. A client waits for `soon` by itself, and for `later` if the server says how long. */
+  /** When a retry may succeed. A client retries `soon` automatically, and `later` only if the server says how long to wait. */
   readonly passes: 'soon' | 'later' | 'never';
-  /** Whether another member may help. */
+  /** Whether the error is specific to this member, so that a retry at another member may succeed. */
   readonly isLocal: boolean;
 }
 
@@ -27,24 +27,24 @@ const INVALID: Refusal = { outcome: 'invalid', passes: 'never', isLocal: false }
 
 export type RefusalCode =
   | EtcdErrorName
-  /** The member had no room for the request, connection or watch. */
+  /** The member had no capacity for the request, connection or watch. */
   | 'NoRoom'
   | 'Starting'
   | 'RateLimited'
   | 'LoginThrottled'
-  /** The store does not know the session of the write's ticket. */
+  /** The store does not know the session in the write's request id. */
   | 'SessionLost'
-  /** The server lacks the method, or takes no tickets. */
+  /** The server lacks the method, or does not accept request ids. */
   | 'Unimplemented'
-  /** The request uses an extension that a later cluster version has. */
+  /** The request uses an extension that needs a later cluster version. */
   | 'NeedsUpgrade'
   /** etcd's gateway does not know a field of the request. */
   | 'UnknownField'
   /** The write was applied, but its response cannot be sent. */
   | 'AnswerTooLarge'
-  /** An increment would pass its bound. */
+  /** An increment would exceed its bound. */
   | 'OutOfBounds'
-  // The remaining codes serve all errors that clients need not tell apart.
+  // Generic codes for all errors that clients need not distinguish.
   | 'Interrupted'
   | 'Failed'
   | 'Rejected'

@@ -1,17 +1,18 @@
 /**
- * The gRPC form of a ticket, with which Quorate's client numbers a write (docs/internals/decisions/0041-client-sessions.md).
+ * The gRPC encoding of a request id, which lets the store deduplicate a retried write (docs/internals/decisions/0041-client-sessions.md).
  *
- * The call has the `grpc-encoding` TICKET_ENCODING, and its message is marked as encoded. That message is the ticket and then the request:
+ * The call has the `grpc-encoding` REQUEST_ID_ENCODING, and its message is marked as encoded. That message is the request id and then the
+ * request:
  *
  *     session f64 | since f64 | number f64 | lowest f64 | nonce u32 | cluster id u64, or 0 | request
  */
 
 export const TICKET_ENCODING = 'quorate-ticket';
 export const TICKET_BYTES = 44;
-/** The trailer of an error that the store has recorded under the ticket. */
+/** The gRPC trailer that marks an error as final: the store has cached the error under the request id, so no retry is applied. */
 export const FINAL_TRAILER = 'quorate-final';
 
-/** The paths of the methods that take a ticket. */
+/** The paths of the methods that accept a request id. */
 export const TICKET_PATHS: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Put',
   '/etcdserverpb.KV/DeleteRange',
@@ -22,24 +23,24 @@ export const TICKET_PATHS: ReadonlySet<string> = new Set([
 ]);
 
 export const NONCE_BOUND: number = 2 ** 28;
-/** Leaves room for the sums that the store makes. */
+/** Maximum value of a request id's field, low enough that the store's sums stay safe integers. */
 const FIELD_MAX = 2 ** 52;
 
-/** The number of a write within a client's session. The store applies each number once. Requires cluster version 7. */
+/** Identifies a write by its client session and sequence number. The store applies each number once. Requires cluster version 7. */
 export interface Ticket {
   /** A random id. Together with `sinceMs`, it names the session. */
   readonly session: number;
   /** The session's start by the client's clock, in milliseconds since 1970. */
   readonly sinceMs: number;
   readonly number: number;
-  /** The lowest number whose result the client still awaits. */
+  /** The lowest sequence number whose result the client still awaits. */
   readonly lowest: number;
-  /** All attempts at one write share this number. It tells apart the writes of two copies of a process, which share a session. */
+  /** All attempts at one write share this number. It distinguishes the writes of two copies of a process, which share a session. */
   readonly nonce: number;
 }
 
 export interface SentTicket extends Ticket {
-  /** The only cluster that may take the write, or 0n for any. */
+  /** The only cluster that may apply the write, or 0n for any. */
   readonly clusterId: bigint;
 }
 
@@ -60,7 +61,7 @@ function isField(value: number): boolean {
 }
 
 const BYTES = new Uint8Array(TICKET_BYTES);
-/** One view for all tickets, because a new one would cost more than the copy. */
+/** One DataView for all request ids, because creating a view costs more than copying the bytes. */
 const FIELDS = new DataView(BYTES.buffer);
 
 export function writeTicket(into: Uint8Array, offset: number, ticket: Ticket, clusterId: bigint): void {
@@ -73,7 +74,7 @@ export function writeTicket(into: Uint8Array, offset: number, ticket: Ticket, cl
   into.set(BYTES, offset);
 }
 
-/** Returns the ticket at the start of a message, or undefined if it is malformed. */
+/** Returns the request id at the start of a message, or undefined if it is malformed. */
 export function readTicket(message: Uint8Array): SentTicket | undefined {
   if (message.length < TICKET_BYTES) return undefined;
   for (let at = 0; at < TICKET_BYTES; at++) BYTES[at] = message[at] as number;
@@ -94,7 +95,7 @@ export function sessionLostMessage(openingMs: number): string {
   return SESSION_LOST + openingMs;
 }
 
-/** Returns the date in a message of sessionLostMessage(), or undefined for any other message. */
+/** Parses the start time for a new session from a sessionLostMessage(). Returns undefined for any other message. */
 export function openingIn(message: string): number | undefined {
   const openingMs = message.startsWith(SESSION_LOST) ? Number(message.slice(SESSION_LOST.length)) : Number.NaN;
   return isField(openingMs) ? openingMs : undefined;

@@ -82,11 +82,11 @@ export function updatedValue(
   }
 }
 
-/** The last part of a token bucket's key, where a slot has its number. */
+/** The suffix of a token bucket's key. The keys of a sliding window end with a slot number instead. */
 export const BUCKET_KEY = 'bucket';
 
 const DAY_MS = 86_400_000;
-/** The units in which people choose a period, and the most of each that they choose. */
+/** A rate limit's period is round if it is whole days, or up to UNITS_MAX times one of these units, as people would choose it. */
 const UNITS_MS = [1, 10, 100, 1_000, 10_000, 60_000, 600_000, 3_600_000];
 const UNITS_MAX = 120;
 
@@ -95,14 +95,14 @@ function isRound(periodMs: number): boolean {
 }
 
 /**
- * Whether two periods on one name are separate limits. Only round periods are. A program may compute its period for each call, such as
- * the time until midnight, and a separate limit for each value would let every call pass.
+ * Whether two periods with the same rate limit name count as separate limits, which requires both to be round numbers. A program may
+ * compute its period for each call, such as the time until midnight, and a separate limit for each value would let every call pass.
  */
 export function arePeriodsApart(oneMs: number, otherMs: number): boolean {
   return oneMs !== otherMs && isRound(oneMs) && isRound(otherMs);
 }
 
-/** Selects the keys of all periodPrefix() of a name. The range ends at ':', the character after '9'. */
+/** Returns the key range that covers every periodPrefix() of a rate limit. The range ends at ':', the character after '9'. */
 export function periodsRange(prefix: string): { readonly from: string; readonly to: string } {
   return { from: `${prefix}@0`, to: `${prefix}@:` };
 }
@@ -113,7 +113,9 @@ export function periodPrefixIn(prefix: string, key: string): string | undefined 
   return part && prefix + part;
 }
 
-/** Returns the prefix for a rate limit's period that finds the keys below its name's `prefix` in use by another period. */
+/**
+ * Returns the key prefix for one period of a rate limit. It is used if another period already occupies the keys directly under `prefix`.
+ */
 export function periodPrefix(prefix: string, periodMs: number): string {
   return `${prefix}@${periodMs}ms/`;
 }

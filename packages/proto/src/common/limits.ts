@@ -1,4 +1,6 @@
-/** Limits on what one message may decode into. Its size is no such limit, because two bytes can become an object of a hundred. */
+/**
+ * Limits on what one message may decode into. A size limit is not enough, because two bytes can decode into an object of a hundred bytes.
+ */
 import { ProtoError } from './error.js';
 
 export interface DecodeLimits {
@@ -10,7 +12,7 @@ export interface DecodeLimits {
 
 /** Decoding stopped at one of its DecodeLimits. */
 export class TooManyPartsError extends ProtoError {
-  /** Most parts that one unfinished message, object or array had by then. */
+  /** The largest number of children in any message, object or array that was still open when decoding stopped. */
   readonly width: number;
 
   constructor({ messagesMax, fieldsMax }: DecodeLimits, width: number) {

@@ -1,4 +1,4 @@
-/** Limits the depth and the parts of JSON. Megabytes of brackets would make JSON.parse block the process for seconds, or fill the heap. */
+/** Limits JSON's depth and element count. Megabytes of brackets would make JSON.parse block for seconds, or fill the heap. */
 import { ProtoError } from '../common/error.js';
 import { type DecodeLimits, TooManyPartsError } from '../common/limits.js';
 

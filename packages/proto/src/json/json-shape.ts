@@ -9,7 +9,7 @@ const COLON = 0x3a;
 const OPEN_ARRAY = 0x5b;
 const BACKSLASH = 0x5c;
 const OPEN_OBJECT = 0x7b;
-/** Distance from an opening bracket or brace to its closing one. */
+/** Difference between the character codes of an opening bracket or brace and its closing one. */
 const TO_CLOSING = 2;
 
 const ESCAPE = /\\(?:["\\/bfnrt]|u[\da-fA-F]{4})/y;
@@ -54,7 +54,7 @@ function afterName(text: string, start: number): number {
 export function endsOf(text: string, depthMax: number): Int32Array | undefined {
   const ends = new Int32Array(text.length);
   const open: number[] = [];
-  // Each round begins at a value.
+  // Each iteration starts at a JSON value.
   for (let at = afterSpace(text, 0); at !== WRONG; ) {
     const first = text.charCodeAt(at);
     const isOpening = first === OPEN_ARRAY || first === OPEN_OBJECT;

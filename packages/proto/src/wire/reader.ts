@@ -87,7 +87,7 @@ export class ProtoReader {
     return this.#low !== 0 || this.#high !== 0;
   }
 
-  /** Counts as a field, because the items of a packed list have no tags. */
+  /** Reads an int32, and counts it towards `fieldsMax`, because the items of a packed list have no tags to count. */
   int32(): number {
     if (--this.#fieldsLeft < 0) throw this.#tooManyParts();
     this.#varint();
