@@ -1,6 +1,6 @@
 /**
  * The appendix of a snapshot that Quorate writes for etcd. It holds what etcd's buckets cannot, so that Quorate restores the file without
- * loss. It lies behind the last page, where etcd does not look. etcd's own snapshots end with that page, so an appendix never describes
+ * loss. It comes after the last page, where etcd does not look. etcd's own snapshots end with that page, so an appendix never describes
  * data that etcd has changed since.
  *
  *     "QUORAPP1" | for each row of the bucket `key`: the version's order, varint
@@ -52,7 +52,7 @@ export class AppendixReader {
     return isMarked ? new AppendixReader(file, position + MARK.length) : undefined;
   }
 
-  /** Call this once for each row, before backup(). */
+  /** Reads the next version's order within its revision. Call this once for each row, before backup(). */
   order(): number {
     const bytes = this.#file.read(
       this.#position,
@@ -64,7 +64,7 @@ export class AppendixReader {
     return order;
   }
 
-  /** Each piece is valid until the next one is taken. */
+  /** Yields the embedded backup in chunks. Each chunk is valid until the next one is read. */
   *backup(): Generator<Uint8Array, void> {
     for (;;) {
       const length = this.#file.read(this.#position, LENGTH_BYTES).readUInt32LE();

@@ -21,7 +21,7 @@ import { Fields, messageOf } from './fields.js';
 
 const TYPES: readonly PermissionType[] = ['read', 'write', 'readwrite'];
 
-/** etcd's files have no key for tokens. A user whose password is the empty one gets `lockedHash`, which matches no password. */
+/** etcd's files have no token signing key. A user with an empty password gets `lockedHash`, which matches no password. */
 export function readAuth(bolt: BoltReader, lockedHash: string): Omit<AuthState, 'tokenKey'> {
   let [isEnabled, revision] = [false, FIRST_AUTH_REVISION];
   for (const row of bolt.rows('auth')) {
@@ -87,8 +87,9 @@ function permissionOf(message: Buffer, position: number): Permission {
 }
 
 /**
- * An empty range allows nothing at etcd. Here it may stand for a permission on the cluster, so it crosses in neither direction. A range from
- * the empty key, which etcd 3.4 stores, is empty too, because etcd sorts that key above all others.
+ * Whether the permission's range is non-empty. An empty range allows nothing in etcd, but may encode a cluster permission in Quorate, so it
+ * is neither imported nor exported. A range from the empty key, which etcd 3.4 stores, is empty too, because etcd sorts that key above all
+ * others.
  */
 export function coversKeys({ key, rangeEnd }: Permission): boolean {
   return key !== '' && (rangeEnd === undefined || rangeEnd === EVERY_KEY_FROM || key < rangeEnd);

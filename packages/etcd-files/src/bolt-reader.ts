@@ -29,7 +29,7 @@ export interface BoltMeta {
   readonly transaction: bigint;
 }
 
-/** A key, with one char for each byte, and the place of its value in the file. */
+/** A key, with one char for each byte, and the location of its value in the file. */
 export interface BoltRow {
   readonly key: string;
   readonly position: number;
@@ -144,7 +144,7 @@ export function damaged(position: number, what: string): EtcdFileError {
 
 /**
  * Returns the newer of the two meta pages. bbolt falls back to the other one if a checksum is wrong, and etcd then replays its log. This
- * reader cannot, so it would lose the last writes in silence.
+ * reader cannot, so it would lose the last writes silently.
  */
 function readMeta(file: FileWindow): BoltMeta {
   const first = metaAt(file, 0);

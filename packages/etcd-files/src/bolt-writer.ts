@@ -19,14 +19,14 @@ const PAGE_BYTES = 4096;
 /** A leaf ends before it exceeds this size, unless it has only one row. Leaves of a single page would be half empty with rows of 2 kB. */
 const LEAF_BYTES = 8 * PAGE_BYTES;
 const BRANCH_CHILDREN = 100;
-/** Number of rows that are measured between two pauses. */
+/** Number of rows to measure before yielding PAUSE. */
 const SLICE_ROWS = 8192;
-/** The number of the last transaction in a file that nobody has changed since this writer. */
+/** The transaction id of a newly written file. Any later change by etcd raises the id. */
 export const WRITTEN_TRANSACTION = 1n;
 
 export const PAUSE: Uint8Array = new Uint8Array(0);
 
-/** A row, which needs to be valid only until the next one is taken. */
+/** A key-value pair to write. It needs to stay valid only until the iterator advances. */
 export interface WrittenRow {
   readonly key: Uint8Array;
   readonly valueBytes: number;
@@ -39,7 +39,7 @@ export interface WrittenBucket {
   readonly rows: () => Iterator<WrittenRow, void>;
 }
 
-/** A node whose place is known. */
+/** A tree node whose pages have been allocated. */
 interface Placed {
   readonly page: number;
   readonly pages: number;
@@ -52,7 +52,7 @@ export function rowOf(key: Uint8Array, value: Uint8Array): WrittenRow {
   return { key, valueBytes: value.length, writeValue: (into, offset) => into.set(value, offset) };
 }
 
-/** Yields the file in pieces, and PAUSE after a slice of work without output. `buckets` must be in the order of their names. */
+/** Yields the file in chunks, and PAUSE (an empty chunk) after each batch of work without output. `buckets` must be sorted by name. */
 export function* writeBolt(buckets: readonly WrittenBucket[]): Generator<Uint8Array, void> {
   const layout = new Layout();
   const trees: (readonly Placed[])[] = [];
@@ -76,7 +76,7 @@ export function* writeBolt(buckets: readonly WrittenBucket[]): Generator<Uint8Ar
 class Layout {
   pages = 2;
 
-  /** Places the nodes of a tree, and returns them in the order of their pages. The last one is the root. */
+  /** Allocates pages for the nodes of a tree, and returns them in the order of their pages. The last one is the root. */
   *tree(rows: Iterator<WrittenRow, void>): Generator<Uint8Array, readonly Placed[]> {
     const nodes: Placed[] = [];
     let [count, bytes, firstKey] = [0, NODE_HEADER_BYTES, PAUSE];

@@ -15,7 +15,7 @@ import { FileWindow } from './file-window.js';
 
 const RECORD = { entry: 2, checksum: 4, snapshot: 5 } as const;
 const REQUEST = { compaction: 7, grant: 8, revoke: 9, enable: 1000, disable: 1011 } as const;
-/** The fields of a request that change nothing that a restore takes: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
+/** Field numbers of the requests that do not affect restored data: id, v2, range, alarm, checkpoint, header, reads of users, versions. */
 const HARMLESS: ReadonlySet<number> = new Set([
   1, 2, 3, 10, 11, 100, 1012, 1013, 1102, 1106, 1107, 1202, 1300, 1301, 1302,
 ]);
@@ -33,14 +33,14 @@ export interface DatabasePosition {
   readonly isAuthEnabled: boolean;
 }
 
-/** An entry beyond the database's index. etcd 3.4 does not raise that index for requests that change no key. */
+/** The effect of a log entry after the database's applied index. etcd 3.4 does not raise that index for requests that change no key. */
 type Effect =
   | { readonly kind: 'none' | 'unknown' }
   | { readonly kind: 'compaction'; readonly revision: number }
   | { readonly kind: 'auth'; readonly isEnabled: boolean }
   | { readonly kind: 'lease'; readonly lease: bigint; readonly exists: boolean };
 
-/** Throws unless the database has all that the log in `folder` has. */
+/** Throws unless the database contains every change of the write-ahead log in `folder`. */
 export function requireApplied(folder: string, applied: DatabasePosition): void {
   const names = readdirSync(folder)
     .filter((name) => FILE_NAME.test(name))
@@ -68,7 +68,7 @@ function areIn(applied: DatabasePosition, effects: readonly Effect[]): boolean {
       return false;
     if (effect.kind === 'auth') isAuthEnabled = effect.isEnabled;
     if (effect.kind !== 'lease') continue;
-    // The database cannot show whether it has a lease from before its revocation or from the next grant of its id.
+    // The lease was revoked and granted again with the same id. The database does not show which of the two leases it holds.
     if (effect.exists && leases.get(effect.lease) === false) return false;
     leases.set(effect.lease, effect.exists);
   }
@@ -92,7 +92,7 @@ function noteEntry(effects: Effect[], entry: Buffer, appliedIndex: number): void
   }
   const at = index - appliedIndex - 1;
   if (at > effects.length) throw new EtcdFileError(`its log has a gap before index ${index}: ${LOG_ADVICE}`);
-  // An entry replaces those from its index on.
+  // As in Raft, an entry overwrites all earlier entries with the same or a higher index.
   effects.length = Math.max(0, at);
   if (at >= 0) effects.push(type === 0 ? effectOf(request) : { kind: 'none' });
 }
@@ -100,7 +100,7 @@ function noteEntry(effects: Effect[], entry: Buffer, appliedIndex: number): void
 function effectOf(request: Buffer): Effect {
   for (const fields = new Fields(request); fields.next(); ) {
     const { field } = fields;
-    // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses so.
+    // Field 2 is a request of the v2 API, or the method of one that is not wrapped. Members publish their addresses with v2 requests.
     if (field === 2) break;
     if (HARMLESS.has(field)) continue;
     if (field === REQUEST.compaction) return { kind: 'compaction', revision: Number(integerIn(fields.bytes, 1)) };

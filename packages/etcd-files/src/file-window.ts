@@ -3,7 +3,7 @@ import { readSync } from 'node:fs';
 import { EtcdFileError } from './bolt-format.js';
 
 const READ_AHEAD_BYTES = 16 * 1024;
-/** Size of the largest part. etcd's requests have 1.5 MiB by default, and it warns of a limit above 10 MiB. */
+/** Maximum size of one read. etcd's requests have 1.5 MiB by default, and it warns of a limit above 10 MiB. */
 export const PART_BYTES_MAX: number = 64 * 1024 * 1024;
 
 export class FileWindow {

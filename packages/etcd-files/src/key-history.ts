@@ -1,13 +1,13 @@
 /**
- * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for each change. The values
- * stay in the file, and are read again when their key's turn comes.
+ * Regroups etcd's changes, which are in the order of their revisions, by key. Memory holds the keys and 40 bytes for each change. The
+ * values stay in the file, and are read again when their key is written out.
  */
 import { NO_LEASE, type StateWriter } from '@quorate/store';
 import { type BoltRow, damaged } from './bolt-reader.js';
 import type { FileWindow } from './file-window.js';
 import { decodeKeyRow, isDeletion, revisionIn } from './key-rows.js';
 
-/** A change's numbers, at these offsets. OLDER is the number of the key's previous change, or -1. */
+/** Offsets of a change's fields in a block. OLDER holds the index of the key's previous change, or -1. */
 const [POSITION, LENGTH, REVISION, ORDER, OLDER, NUMBERS] = [0, 1, 2, 3, 4, 5];
 /** Changes are kept in blocks of this many, so that growing copies nothing. */
 const BLOCK_CHANGES = 4096;
@@ -22,7 +22,7 @@ export class KeyHistory {
   count = 0;
   /** Number of keys whose lease is missing, and which therefore never expire at etcd either. */
   orphans = 0;
-  /** The keys whose present value no request can carry. */
+  /** Keys that, with their current value, exceed the request size limit. */
   readonly oversized: string[] = [];
   readonly #file: FileWindow;
   readonly #requestBytesMax: number;
@@ -62,7 +62,10 @@ export class KeyHistory {
     }
   }
 
-  /** Writes the versions that a finished compaction leaves, and pauses when there is output. etcd compacts in the background, so it may hold more. */
+  /**
+   * Writes the versions that survive a compaction at `compactRevision`, and yields whenever the writer has output. The file may hold older
+   * versions too, because etcd compacts in the background.
+   */
   *write(writer: StateWriter, compactRevision: number, leases: ReadonlySet<bigint>): Generator<void, void> {
     const isVisible = (change: number): boolean =>
       change >= 0 && (this.#number(change, LENGTH) > 0 || this.#number(change, REVISION) >= compactRevision);
@@ -74,7 +77,7 @@ export class KeyHistory {
       for (let change = newest, hasOlder = true; hasOlder; change = this.#number(change, OLDER)) {
         const [modRevision, order] = [this.#number(change, REVISION), this.#number(change, ORDER)];
         const [position, length] = [this.#number(change, POSITION), this.#number(change, LENGTH)];
-        // Reading ahead pays only for keys that were written in their order, because those are neighbours in the file.
+        // Reading ahead helps only for keys that were written in key order, because those are neighbours in the file.
         const row = decodeKeyRow(this.#file.read(position, length, change === previous + 1 ? PAGE_BYTES : 0));
         previous = change;
         const isOrphan = change === newest && row.lease !== NO_LEASE && !leases.has(row.lease);

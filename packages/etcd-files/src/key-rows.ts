@@ -18,7 +18,7 @@ export function isDeletion(rowKey: string): boolean {
   return rowKey[REVISION_BYTES] === 't';
 }
 
-/** Returns the revision in a row's key or in a mark of compaction. */
+/** Parses the revision in a row's key, or in etcd's record of its last compaction. */
 export function revisionIn(text: string, position: number): number {
   const isWhole = text[8] === '_' && text.length === REVISION_BYTES + (isDeletion(text) ? 1 : 0);
   let revision = 0;
@@ -54,7 +54,7 @@ export function decodeKeyRow(row: Buffer): EtcdKeyRow {
   return { key, createRevision, modRevision, version, value, lease };
 }
 
-/** Yields one object again and again, with the next version of a store in it. */
+/** Yields a row for each version in the store. The row object is reused. */
 export function* keyRowsOf(versions: OrderedVersions): Generator<WrittenRow, void> {
   const { record } = versions;
   const deletionKey = Buffer.alloc(REVISION_BYTES + 1);
