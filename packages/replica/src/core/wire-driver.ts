@@ -4,11 +4,11 @@
  */
 import type { MemberId } from '@quorate/raft';
 import type { NetworkInput } from '../seams/index.js';
+import type { HistoryJudge } from '../wire/directory-ids.js';
 import { type ReportFrameKind, reportFrameKind } from '../wire/reports.js';
 import type { RecoveredState } from './boot/recovery.js';
 import type { ReplicaOptions } from './common/options.js';
 import { Driver, type DriverOwner, type DriverSeams } from './driver.js';
-import type { HistoryJudge } from './members/directory-marks.js';
 
 export interface DriverHost extends DriverOwner {
   /** Returns the member's continuous backup, which is created after the driver. */

@@ -3,7 +3,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { messageOf } from '@quorate/api/common/errors';
 import { type Archive, logEnd, noteRestored } from '@quorate/archive';
-import { BACKUP_INTERVAL_MS } from '../member/arguments/backup-options.js';
+import { BACKUP_INTERVAL_MS } from '../member/interface/backup.js';
 import type { Rebuilt } from './rebuild.js';
 
 /** Allowance for an upload that is under way, and the limit of the wait for a living writer's next upload. */

@@ -12,9 +12,9 @@
  * receiver must copy any bytes that it keeps.
  */
 import { FrameQueue, frameBytes, type QueueLimits } from '../adapters/tcp/frame-queue.js';
-import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../core/members/directory-marks.js';
 import { CHANNELS, type Channel, type Network, type NetworkInput, type PeerAddress } from '../seams/network.js';
 import type { RandomStream } from '../seams/random.js';
+import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../wire/directory-ids.js';
 import { commonVersion, FIRST_VERSION, nextOffer, VERSIONS, type VersionRange } from '../wire/versions.js';
 import { isJoined, join } from './chunks.js';
 

@@ -3,7 +3,7 @@
  *
  * Messages omit their sender and receiver, because the connection identifies both.
  */
-import type { InstallSnapshotMessage, Message, SnapshotMetadata } from '@quorate/raft';
+import type { InstallSnapshotMessage, MemberId, Message, SnapshotMetadata } from '@quorate/raft';
 
 /** Maximum length of ForwardReply.reason. */
 export const REASON_CHARS_MAX = 64;
@@ -118,3 +118,11 @@ export type PeerMessage =
   | DateMessage;
 
 export type PeerMessageKind = PeerMessage['kind'];
+
+/** A request for a new member id, from a member that cannot trust its data. */
+export interface ReplaceRequest {
+  /** The member's present id. */
+  readonly id: MemberId;
+  /** Instance id of the data directory that the member will have. It makes the request idempotent. */
+  readonly instance: string;
+}

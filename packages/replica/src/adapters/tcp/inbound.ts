@@ -8,7 +8,7 @@
 
 import type { Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
-import type { DirectoryMark } from '../../core/members/directory-marks.js';
+import type { DirectoryMark } from '../../wire/directory-ids.js';
 import { WireError } from '../../wire/error.js';
 import { DIRECTORY_BYTES_MAX } from '../../wire/limits.js';
 import { commonVersion, FIRST_VERSION, type VersionRange } from '../../wire/versions.js';

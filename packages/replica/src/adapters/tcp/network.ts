@@ -13,15 +13,10 @@
  */
 import type { Server, Socket } from 'node:net';
 import type { Platform } from '@quorate/store';
-import {
-  type DirectoryMark,
-  type HistoryJudge,
-  isDisputed,
-  isOtherHistory,
-} from '../../core/members/directory-marks.js';
 import type { Channel, Network, NetworkInput, PeerAddress } from '../../seams/network.js';
 import type { Random, RandomStream } from '../../seams/random.js';
 import { noTrace, type Tracer } from '../../seams/trace.js';
+import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../../wire/directory-ids.js';
 import { VERSIONS, type VersionRange } from '../../wire/versions.js';
 import { forget, next, repeatedly } from '../system/timers.js';
 import { frameBytes } from './frame-queue.js';

@@ -24,6 +24,7 @@
  * The network compares marks before it delivers a frame (tcp/network.ts).
  */
 import type { ConfigState, MemberId, Message } from '@quorate/raft';
+import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '../../wire/directory-ids.js';
 import { type Directory, encodePublication, markOf, PUBLICATION_TAG } from './directory.js';
 import { type Traced, unappliedPublications } from './peer-view.js';
 
@@ -37,22 +38,6 @@ const FORCED_ID = Number.MAX_SAFE_INTEGER;
 /** Builds a restored data directory's instance id from two hexadecimal numbers: a digest that names the backup, and a random one. */
 export function restoredInstance(backup: string, random: string): string {
   return `${RESTORED_PREFIX}${backup}-${random}`;
-}
-
-/** A member's id, and a number that stands for its data directory. */
-export interface DirectoryMark {
-  readonly id: MemberId;
-  readonly mark: number;
-  /** An applied index at which the member list had this member with this data directory. Absent if the mark has another source. */
-  readonly listedAt?: number;
-}
-
-/** The part of a member that its network asks about histories. */
-export interface HistoryJudge {
-  /** The data directories that the member knows. The result is the same array until that knowledge changes. */
-  readonly marks: readonly DirectoryMark[];
-  /** Whether the sender of `theirs` has applied a change of the member list that this member's log cannot contain. */
-  isForked(theirs: readonly DirectoryMark[]): boolean;
 }
 
 interface Self {
@@ -180,17 +165,4 @@ function areAlike(one: readonly DirectoryMark[], other: readonly DirectoryMark[]
   const text = (marks: readonly DirectoryMark[]): string =>
     marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
   return text(one) === text(other);
-}
-
-/** Whether the two lists name different directories for one member. */
-export function isOtherHistory(own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
-  return own.some(({ id, mark }) => theirs.some((other) => other.id === id && other.mark !== mark));
-}
-
-/** Whether the two lists name different directories for the member `id`. */
-export function isDisputed(id: MemberId, own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
-  return isOtherHistory(
-    own,
-    theirs.filter((other) => other.id === id),
-  );
 }

@@ -7,16 +7,10 @@
 import { isVoter, type MemberId } from '@quorate/raft';
 import { type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
+import type { ReplaceRequest } from '../../wire/index.js';
 import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
 import { type AddPlan, type ClusterView, planJoining } from './membership.js';
-
-export interface ReplaceRequest {
-  /** The member's present id. */
-  readonly id: MemberId;
-  /** Instance id of the data directory that the member will have. It makes the request idempotent. */
-  readonly instance: string;
-}
 
 /** The refusal of a cluster that may have members which do not know the request. */
 export function tooOldToReplace(clusterVersion: number): Failure | undefined {

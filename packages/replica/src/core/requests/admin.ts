@@ -1,6 +1,7 @@
 /** Membership requests, which the leader handles. They are rare, so they are simply encoded as JSON. */
 import type { MemberId } from '@quorate/raft';
 import type { NamedAuthor, Store } from '@quorate/store';
+import type { ReplaceRequest } from '../../wire/index.js';
 import { type Failure, failure } from '../common/failure.js';
 import {
   areTexts,
@@ -14,7 +15,6 @@ import {
 } from '../common/json-shape.js';
 import { areMembers, type DirectoryMember, PUBLICATION, type Publication } from '../members/directory.js';
 import type { AddRequest, AdmitRequest } from '../members/membership.js';
-import type { ReplaceRequest } from '../members/replacement.js';
 import { NEVER } from './taken-requests.js';
 
 /** The lowest revisions that a member's watches still need. A field is undefined if no watch of that kind needs a revision. */

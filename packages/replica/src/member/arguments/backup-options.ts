@@ -1,14 +1,8 @@
 /** Checks the option `backup` of open(). The bucket is not contacted, because a bucket that is down must not keep a member from starting. */
 import type { Check, Shape } from '@quorate/api/arguments/index';
-import type { BackupOptions, BackupS3Options } from '../interface/backup.js';
+import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS, type BackupOptions, type BackupS3Options } from '../interface/backup.js';
 import { checks, invalidArgument } from './kinds.js';
 
-const DAY_MS = 86_400_000;
-
-type Bounds = Readonly<Record<'min' | 'default' | 'max', number>>;
-
-export const BACKUP_KEEP_MS: Bounds = { min: 60_000, default: 7 * DAY_MS, max: 3_650 * DAY_MS };
-export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600_000 };
 /** The patterns allow no user or password, because the URLs appear in the log and the status. */
 const BACKUP_URL = /^(?:s3:\/\/[\w.-]+(?:\/[^\p{Cc}?#]*)?|file:\/\/\/[^\p{Cc}?#]+)$/u;
 const BACKUP_ENDPOINT = /^https?:\/\/[^\s/?#@]+(?:\/[^\s?#]*)?$/;

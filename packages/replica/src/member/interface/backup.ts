@@ -1,4 +1,11 @@
-/** The public types of continuous backup. */
+/** The options and the status of continuous backup. Every member loads this file, so it imports nothing. */
+
+const DAY_MS = 86_400_000;
+
+type Bounds = Readonly<Record<'min' | 'default' | 'max', number>>;
+
+export const BACKUP_KEEP_MS: Bounds = { min: 60_000, default: 7 * DAY_MS, max: 3_650 * DAY_MS };
+export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600_000 };
 
 /** Continuous backup: the leader uploads every committed write to a bucket. Give all members the same options. */
 export interface BackupOptions {

@@ -27,7 +27,7 @@ import {
   restorable,
   type Timeline,
 } from '@quorate/archive';
-import { BACKUP_KEEP_MS } from '../arguments/backup-options.js';
+import { BACKUP_KEEP_MS } from '../interface/backup.js';
 import type { Chain } from './chain.js';
 import type { LeaderContext } from './context.js';
 import type { Destination } from './destination.js';

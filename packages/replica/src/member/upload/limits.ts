@@ -1,6 +1,6 @@
 /** The sizes and times of uploads. Simulations lower them, so that rare cases occur more often. */
 import { PART_BYTES_MAX, RETRY_POLICY, type RetryPolicy } from '@quorate/archive';
-import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS } from '../arguments/backup-options.js';
+import { BACKUP_INTERVAL_MS, BACKUP_KEEP_MS } from '../interface/backup.js';
 
 const MiB = 1024 * 1024;
 const HOUR_MS = 3_600_000;

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it, type TestContext } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { HELLO_MARKS_MAX } from '../../../src/adapters/tcp/handshake.js';
-import type { DirectoryMark } from '../../../src/core/members/directory-marks.js';
+import type { DirectoryMark } from '../../../src/wire/directory-ids.js';
 import { TestMember } from './support.js';
 
 interface Side {

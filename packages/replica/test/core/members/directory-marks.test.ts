@@ -9,7 +9,8 @@ import {
   encodePublication,
   SEVERED_CONTEXT,
 } from '../../../src/core/members/directory.js';
-import { DirectoryMarks, isOtherHistory } from '../../../src/core/members/directory-marks.js';
+import { DirectoryMarks } from '../../../src/core/members/directory-marks.js';
+import { isOtherHistory } from '../../../src/wire/directory-ids.js';
 
 const record = (id: number): ReturnType<typeof recordOf> =>
   recordOf({ id, name: `node${id}`, peerUrls: [`http://node${id}:2380`] });

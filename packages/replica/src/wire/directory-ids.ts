@@ -1,0 +1,31 @@
+/** The ids of data directories that members exchange in the handshake, to notice a peer with another history [M9]. */
+import type { MemberId } from '@quorate/raft';
+
+/** A member's id, and a number that stands for its data directory. */
+export interface DirectoryMark {
+  readonly id: MemberId;
+  readonly mark: number;
+  /** An applied index at which the member list had this member with this data directory. Absent if the mark has another source. */
+  readonly listedAt?: number;
+}
+
+/** The part of a member that its network asks about histories. */
+export interface HistoryJudge {
+  /** The data directories that the member knows. The result is the same array until that knowledge changes. */
+  readonly marks: readonly DirectoryMark[];
+  /** Whether the sender of `theirs` has applied a change of the member list that this member's log cannot contain. */
+  isForked(theirs: readonly DirectoryMark[]): boolean;
+}
+
+/** Whether the two lists name different directories for one member. */
+export function isOtherHistory(own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
+  return own.some(({ id, mark }) => theirs.some((other) => other.id === id && other.mark !== mark));
+}
+
+/** Whether the two lists name different directories for the member `id`. */
+export function isDisputed(id: MemberId, own: readonly DirectoryMark[], theirs: readonly DirectoryMark[]): boolean {
+  return isOtherHistory(
+    own,
+    theirs.filter((other) => other.id === id),
+  );
+}
