@@ -4,7 +4,7 @@
  *     node --expose-gc bench/dist/store.js [keys]        default 1,000,000 keys of 32 B with values of 256 B
  */
 import { performance } from 'node:perf_hooks';
-import { nodePlatform as platform } from '@quorate/replica/internal';
+import { nodePlatform as platform } from '@quorate/io/node';
 import { decodeCommand, encodeCommand, rangeOf, Store } from '@quorate/store';
 
 const KEY_BYTES = 32;

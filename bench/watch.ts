@@ -5,7 +5,7 @@
  *     node --expose-gc bench/dist/watch.js
  */
 import { performance } from 'node:perf_hooks';
-import { nodePlatform as platform } from '@quorate/replica/internal';
+import { nodePlatform as platform } from '@quorate/io/node';
 import { putOf, Store, WatchHub, type WatchOptions, type WatchSink } from '@quorate/store';
 
 const WATCHERS = 10_000;

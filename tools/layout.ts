@@ -1,8 +1,8 @@
 /**
  * Checks the layout of the sources:
- * - A package's folders have a fixed order. A folder may import only from earlier folders.
+ * - The packages have a fixed order, and so have the folders of each. Code may import only from earlier ones.
  * - A package imports only the packages that its package.json names, and pure folders import no side effects.
- * - Code outside `replica` and `server` imports them only through the entry points in their package.json.
+ * - Code outside a member's packages and `server` imports them only through the entry points in their package.json.
  * - There are no import cycles, not even through type-only imports.
  * - Only one file of the product asks for the name of the operating system.
  * - No package is so large that it hides the design.
@@ -14,7 +14,11 @@ import { packagesWith, ROOT, read, sources } from './files.js';
 /** The largest share of all source lines that one package may hold. */
 const PACKAGE_SHARE_MAX = 0.3;
 
-/** Each package's source folders, in dependency order. `.` stands for `src/` itself. A subfolder that is not listed is part of its parent. */
+/** The packages that make up a member, and the most source lines that each may have. */
+const MEMBER_PACKAGES: readonly string[] = ['io', 'wal', 'transport', 'core', 'backup', 'replica'];
+const MEMBER_PACKAGE_LINES_MAX = 15_000;
+
+/** The packages and their folders, in dependency order. `.` means `src/` itself. A subfolder that is not listed is part of its parent. */
 const ORDER: Readonly<Record<string, string>> = {
   common: '.',
   raft: 'common config log tracking . testing',
@@ -22,12 +26,14 @@ const ORDER: Readonly<Record<string, string>> = {
   grpc: 'common hpack grpc http2 .',
   store: 'model bytes keyspace auth codec read write snapshot history browse store.ts watch reference .',
   'etcd-files': '.',
-  archive: 'common bucket format read .',
   api: 'common node arguments store recipes recipes/queue recipes/schedule recipes/transact .',
-  replica: `seams wal wire
-    core/common core/ownership core/members core/state core/requests core/timing core/maintenance core/snapshots core/checks core/boot core
-    adapters/system adapters/disk adapters/tcp adapters/tls etcd-conversion
-    member/interface member/arguments member/start rebuild member/repair member member/lasting embedded virtual .`,
+  io: 'interfaces ownership system passwords disk tls virtual .',
+  wal: 'format .',
+  transport: 'wire tcp virtual',
+  core: 'common members state requests timing maintenance snapshots checks boot .',
+  backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
+  replica:
+    'member/interface member/arguments member/start member/backup member/repair member member/lasting embedded .',
   integrations: '.',
   ui: 'protocol common kit pages frame .',
   client: 'common arguments transport calls . browser',
@@ -40,22 +46,29 @@ const ORDER: Readonly<Record<string, string>> = {
   testkit: 'common systems contracts processes releases . servers',
 };
 
-/** Maps each folder that must be free of side effects to the packages that it may import besides common. Node.js modules are never allowed. */
+/** The folders without I/O, and the entry points that each may import besides common's. `NAME/*` allows a whole package. */
 const PURE: Readonly<Record<string, readonly string[]>> = {
   'packages/common/src': [],
   'packages/raft/src': [],
   'packages/proto/src': [],
-  'packages/store/src': ['@quorate/proto'],
-  'packages/replica/src/seams': ['@quorate/store'],
-  'packages/replica/src/wal': ['@quorate/raft', '@quorate/store'],
-  'packages/replica/src/wire': ['@quorate/raft', '@quorate/store'],
-  'packages/replica/src/core': ['@quorate/raft', '@quorate/store'],
+  'packages/store/src': ['@quorate/proto/*'],
+  'packages/io/src/interfaces': ['@quorate/store/*'],
+  'packages/io/src/ownership': [],
+  'packages/wal/src': ['@quorate/raft/*', '@quorate/io'],
+  'packages/transport/src/wire': ['@quorate/raft/*', '@quorate/store/*', '@quorate/io'],
+  'packages/core/src': [
+    '@quorate/raft/*',
+    '@quorate/store/*',
+    '@quorate/io',
+    '@quorate/wal',
+    '@quorate/transport/wire',
+  ],
 };
 
 /** Folders that store or send Raft's data but need none of Raft's code, so they may import only its types. */
-const RAFT_TYPES_ONLY: readonly string[] = ['packages/replica/src/wal', 'packages/replica/src/wire'];
+const RAFT_TYPES_ONLY: readonly string[] = ['packages/wal/src', 'packages/transport/src/wire'];
 
-const SYSTEMS = 'packages/replica/src/adapters/system/operating-system.ts';
+const SYSTEMS = 'packages/io/src/system/operating-system.ts';
 const PACKAGES = packagesWith('src');
 
 interface Import {
@@ -87,8 +100,8 @@ function importsOf(file: string): readonly Import[] {
 function* pureProblems(): Generator<string> {
   for (const [folder, allowed] of Object.entries(PURE)) {
     for (const { file, specifier, target, isType } of sources(folder).flatMap(importsOf)) {
-      if (!specifier.startsWith('.') && ![...allowed, '@quorate/common'].includes(target))
-        yield `${file}: ${folder} may not import ${specifier}`;
+      const isAllowed = [...allowed, '@quorate/common/*'].some((one) => one === specifier || one === `${target}/*`);
+      if (!specifier.startsWith('.') && !isAllowed) yield `${file}: ${folder} may not import ${specifier}`;
       if (RAFT_TYPES_ONLY.includes(folder) && target === '@quorate/raft' && !isType) {
         yield `${file}: ${folder} may import only types from ${specifier}`;
       }
@@ -123,9 +136,12 @@ function* manifestProblems(name: string): Generator<string> {
   const manifest = `packages/${name}/package.json`;
   const { dependencies, peerDependencies } = JSON.parse(read(manifest)) as Record<string, object | undefined>;
   const named = { ...dependencies, ...peerDependencies };
+  const order = Object.keys(ORDER).map((one) => `@quorate/${one}`);
   for (const { file, specifier, target } of sources(`packages/${name}/src`).flatMap(importsOf)) {
     const isOwn = specifier.startsWith('.') || specifier.startsWith('node:');
     if (!isOwn && !(target in named)) yield `${file}: ${manifest} does not name ${target}`;
+    if (order.indexOf(target) > order.indexOf(`@quorate/${name}`))
+      yield `${file}: ${name} may not import ${target}, which comes later`;
   }
 }
 
@@ -169,6 +185,9 @@ function* sizeProblems(): Generator<string> {
   const lines = shipped.map((files) => files.reduce((sum, file) => sum + read(file).split('\n').length, 0));
   const all = lines.reduce((sum, count) => sum + count, 0);
   for (const [at, count] of lines.entries()) {
+    if (MEMBER_PACKAGES.includes(PACKAGES[at] ?? '') && count > MEMBER_PACKAGE_LINES_MAX) {
+      yield `packages/${PACKAGES[at]}: ${count} source lines; the limit is ${MEMBER_PACKAGE_LINES_MAX}`;
+    }
     if (count > all * PACKAGE_SHARE_MAX) {
       yield `packages/${PACKAGES[at]}: ${count} of ${all} source lines; the limit is ${PACKAGE_SHARE_MAX * 100} %`;
     }
@@ -183,7 +202,7 @@ export function* layoutProblems(): Generator<string> {
     yield* manifestProblems(name);
   }
   const files = ['packages', 'tools', 'bench'].flatMap(sources);
-  for (const folder of ['replica', 'server']) yield* entryProblems(folder, files);
+  for (const folder of [...MEMBER_PACKAGES, 'server']) yield* entryProblems(folder, files);
   yield* cycles(files);
   yield* systemProblems();
   yield* sizeProblems();

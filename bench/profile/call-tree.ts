@@ -29,7 +29,7 @@ export type Area = (typeof AREAS)[number];
 
 /**
  * Patterns that assign each source file to a code area. The first match wins. An adapter counts towards the area that uses it: for example,
- * adapters/disk counts as `wal`.
+ * io/src/disk counts as `wal`.
  */
 const AREA_OF_FILE: readonly (readonly [RegExp, Area])[] = [
   [/\/grpc\/dist\//, 'grpc'],
@@ -38,9 +38,9 @@ const AREA_OF_FILE: readonly (readonly [RegExp, Area])[] = [
   [/\/raft\/dist\//, 'raft'],
   [/\/store\/dist\/src\/watch\//, 'watch'],
   [/\/store\/dist\//, 'store'],
-  [/\/replica\/dist\/src\/(?:wal|adapters\/disk)\//, 'wal'],
-  [/\/replica\/dist\/src\/(?:wire|adapters\/tcp)\//, 'wire'],
-  [/\/replica\/dist\//, 'replica'],
+  [/\/(?:wal\/dist|io\/dist\/src\/disk)\//, 'wal'],
+  [/\/transport\/dist\//, 'wire'],
+  [/\/(?:io|core|backup|replica)\/dist\//, 'replica'],
   [/^node:(?:internal\/streams?|net$|internal\/net|events$)/, 'streams, net'],
   [/^node:(?:internal\/)?fs/, 'fs'],
 ];

@@ -33,7 +33,7 @@ const TREE: CallTree = callTree(
           latin1Slice - 4
     writeGeneric node:internal/stream_base_commons 0
       writeBuffer - 50
-  #run file:///x/packages/replica/dist/src/adapters/disk/file-disk.js 7
+  #run file:///x/packages/io/dist/src/disk/file-disk.js 7
   tick file:///x/packages/replica/dist/src/member.js 3
 `),
 );
@@ -68,7 +68,7 @@ test('the text chart indents a call below its caller, largest first, and leaves 
     ' 28.0 %     2.80 µs    frame  grpc/http2/receiver.js:6',
     ' 25.0 %     2.50 µs     put  store/write/writer.js:7',
     '  5.0 %     0.50 µs      slice  node:buffer:8',
-    '  7.0 %     0.70 µs   #run  replica/adapters/disk/file-disk.js:12',
+    '  7.0 %     0.70 µs   #run  io/disk/file-disk.js:12',
     '  6.0 %     0.60 µs   (garbage collector)',
     '',
   ]);

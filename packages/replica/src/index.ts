@@ -53,6 +53,9 @@ export type {
   WorkOptions,
 } from '@quorate/api';
 export { JobError, op, StoreError, when } from '@quorate/api';
+export type { BackupOptions, BackupS3Options, BackupStatus } from '@quorate/backup/options';
+export type { CheckedMember, CheckResult, CheckStatus, Failure, FailureCode, Result } from '@quorate/core';
+export type { TlsOptions, Trace } from '@quorate/io';
 export type { WatchEvent, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 export {
   type Alarm,
@@ -79,10 +82,6 @@ export {
   type WriteLimits,
 } from '@quorate/store';
 export * from './accidental.js';
-export type { StaticIds } from './adapters/system/member-ids.js';
-export type { TlsOptions } from './adapters/tls/options.js';
-export type { Failure, FailureCode, Result } from './core/common/failure.js';
-export type { CheckedMember, CheckResult, CheckStatus } from './core/members/check-record.js';
 export type { ClusterOptions } from './embedded/addresses.js';
 export type { MemberKv, MemberPutOptions } from './embedded/kv.js';
 export type { AuthPermission, MemberAuth } from './embedded/member-auth.js';
@@ -90,6 +89,7 @@ export { MemberStore, open, openStandalone } from './embedded/member-store.js';
 export type { AuthKeys, AuthOptions, AuthRole, AuthUser } from './member/arguments/auth-options.js';
 export { directDoor } from './member/arguments/door.js';
 export type { LiveOptions } from './member/arguments/live-options.js';
+export type { StaticIds } from './member/arguments/member-ids.js';
 export type { NewCluster, OpenOptions, PeerOptions } from './member/arguments/options.js';
 export type { RestoredMember, RestoreOptions, SavedState } from './member/arguments/restore-options.js';
 export { type StaticCluster, type StaticMember, staticIds } from './member/arguments/static-cluster.js';
@@ -129,8 +129,6 @@ export {
   type WorkMetrics,
   type WriteOptions,
 } from './member/interface/api.js';
-export type { BackupOptions, BackupS3Options, BackupStatus } from './member/interface/backup.js';
 export type { FileMetrics } from './member/interface/files.js';
 export type { StandaloneOptions } from './member/standalone.js';
 export { inspectSnapshot, type RestoreResult, restore, type SnapshotSummary } from './member/start/restore.js';
-export type { Trace } from './seams/index.js';

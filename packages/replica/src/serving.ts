@@ -1,12 +1,5 @@
 /** The parts of a running member that a protocol server needs, for this repository's own packages: doors, failures, limits and reports. */
 
-export { CHECK_INTERVAL_MS } from './core/checks/schedule.js';
-export { failure, failureToCatchUp, inDoubt, type Result } from './core/common/failure.js';
-export { COMMAND_BYTES_MAX } from './core/common/limits.js';
-export { memberIdText } from './core/common/member-id.js';
-export { AHEAD_MS_MAX } from './core/maintenance/date-entries.js';
-export { ClientGate, type ClientGateOptions, type Purpose } from './core/requests/client-gate.js';
-export type { LongListener } from './core/requests/requests.js';
 export { MemberBackend } from './embedded/backend.js';
 export { hasCreated, withoutPrevious } from './embedded/created.js';
 export { type LeaseIds, randomLeaseId, sharedLeaseIds, updateOf } from './embedded/put-updates.js';

@@ -4,6 +4,8 @@
  * This file is among the tests, because the package's sources cannot import testkit, which imports them.
  */
 
+/** @deprecated Import these from `@quorate/io/virtual`. */
+export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from '@quorate/io/virtual';
 /** @deprecated Import these from `@quorate/store/reference/model-format`. */
 export {
   comparable,
@@ -50,9 +52,7 @@ export {
   type WorkloadOptions,
   waitUntil,
 } from '@quorate/testkit';
-/** @deprecated Import these from `@quorate/replica/internal`. */
-export { type DiskOperation, MemoryDisk, type MemoryDiskOptions } from '../src/virtual/memory-disk.js';
-/** @deprecated Import these from `@quorate/replica/internal`. */
+/** @deprecated Import these from `@quorate/transport/virtual`. */
 export {
   type ChannelFaults,
   MemoryEndpoint,
@@ -60,4 +60,4 @@ export {
   MemoryNetwork,
   type MemoryNetworkOptions,
   type MemoryNetworkStats,
-} from '../src/virtual/memory-network.js';
+} from '@quorate/transport/virtual';

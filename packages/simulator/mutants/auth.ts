@@ -1,5 +1,5 @@
 /** Mutants that break authentication and permission checks. */
-import { inReplica, inStore, type Mutant } from './mutant.js';
+import { inCore, inStore, type Mutant } from './mutant.js';
 
 const found = {
   kind: 'safety',
@@ -40,6 +40,6 @@ export const rights: readonly Mutant[] = [
     bug: 'own',
     name: 'serves-before-catching-up',
     planted: 'gate: a member that joins or restarts serves clients on the permissions that it has so far',
-    edits: [inReplica('core/requests/client-gate', 'this.#door.behind === undefined && ', '')],
+    edits: [inCore('requests/client-gate', 'this.#door.behind === undefined && ', '')],
   },
 ];

@@ -1,5 +1,5 @@
 /** Mutants that break terms, votes, role changes and leadership transfer. */
-import { inRaft, inReplica, type Mutant, raftTest } from './mutant.js';
+import { inCore, inRaft, inWal, type Mutant, raftTest } from './mutant.js';
 
 const NOBODY_ASKS_AGAIN =
   'it costs an election or a handing over that is tried again, in no bound that the calm could tell from bad luck';
@@ -11,13 +11,13 @@ export const elections: readonly Mutant[] = [
     planted: 'replica: the term is written first, the vote with the next write; both count as durable after the first',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/persistence',
+      inCore(
+        'persistence',
         'this.#owner = owner;',
         'this.#owner = owner; this.voteWrittenIn = owner.raft.core.vote === 0 ? 0 : owner.raft.core.term;',
       ),
-      inReplica(
-        'core/persistence',
+      inCore(
+        'persistence',
         'wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {',
         `let step = hardState;
         if (hardState !== undefined && hardState.vote !== 0 && this.voteWrittenIn !== hardState.term) {
@@ -34,7 +34,7 @@ export const elections: readonly Mutant[] = [
     name: 'vote-in-memory-only',
     planted: 'log records: the vote is written as nobody',
     kind: 'safety',
-    edits: [inReplica('wal/format/record', 'writeU64(scratch, 9, state.vote);', 'writeU64(scratch, 9, 0);')],
+    edits: [inWal('format/record', 'writeU64(scratch, 9, state.vote);', 'writeU64(scratch, 9, 0);')],
   },
   {
     bug: 'B18',

@@ -1,5 +1,5 @@
 /** Mutants that break membership changes. */
-import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
+import { coreTest, inCore, inRaft, inTransport, type Mutant, raftTest, transportTest } from './mutant.js';
 
 export const membership: readonly Mutant[] = [
   {
@@ -7,8 +7,8 @@ export const membership: readonly Mutant[] = [
     name: 'leaves-before-voters-know',
     planted: 'departure: a former leader stops although a connected voter has not seen the new term',
     kind: 'liveness',
-    edits: [inReplica('core/members/departure', 'unaware.length === 0', 'unaware.length >= 0')],
-    test: replicaTest('core/members/departure'),
+    edits: [inCore('members/departure', 'unaware.length === 0', 'unaware.length >= 0')],
+    test: coreTest('members/departure'),
     outOfReach: 'the simulator allows a write to end with an unknown outcome while a member stops',
   },
   {
@@ -16,10 +16,8 @@ export const membership: readonly Mutant[] = [
     name: 'campaigns-while-leaving',
     planted: 'departure: a former leader campaigns while it waits for its voters',
     kind: 'liveness',
-    edits: [
-      inReplica('core/members/departure', 'campaignDelayTicks = Number.POSITIVE_INFINITY', 'campaignDelayTicks = 0'),
-    ],
-    test: replicaTest('core/members/departure'),
+    edits: [inCore('members/departure', 'campaignDelayTicks = Number.POSITIVE_INFINITY', 'campaignDelayTicks = 0')],
+    test: coreTest('members/departure'),
     outOfReach: 'the simulator does not count the terms of a handover',
   },
   {
@@ -102,31 +100,31 @@ export const membership: readonly Mutant[] = [
     name: 'raised-by-the-newest',
     planted: 'cluster version: it is raised as soon as one member knows the next one',
     kind: 'crash',
-    edits: [inReplica('core/maintenance/cluster-version', 'Math.min(this.#versionMax,', 'Math.max(this.#versionMax,')],
-    test: replicaTest('core/maintenance/cluster-version'),
+    edits: [inCore('maintenance/cluster-version', 'Math.min(this.#versionMax,', 'Math.max(this.#versionMax,')],
+    test: coreTest('maintenance/cluster-version'),
   },
   {
     bug: 'own',
     name: 'newer-commands-at-once',
     planted: 'cluster version: commands are proposed whether or not all members know them',
     kind: 'crash',
-    edits: [inReplica('core/maintenance/cluster-version', 'needed <= clusterVersion', 'needed > 0')],
-    test: replicaTest('core/maintenance/cluster-version'),
+    edits: [inCore('maintenance/cluster-version', 'needed <= clusterVersion', 'needed > 0')],
+    test: coreTest('maintenance/cluster-version'),
   },
   {
     bug: 'own',
     name: 'first-release-left-alone',
     planted: 'handshake: a member that only reads hellos of version 1 is not dialled again with one',
     kind: 'liveness',
-    edits: [inReplica('wire/versions', 'return isFirst &&', 'return false &&')],
-    test: replicaTest('adapters/tcp/versions.slow'),
+    edits: [inTransport('wire/versions', 'return isFirst &&', 'return false &&')],
+    test: transportTest('tcp/versions.slow'),
   },
   {
     bug: 'own',
     name: 'any-message-means-up',
     planted: 'membership: a removal counts a voter as up that sends to the leader, but that the leader cannot reach',
     kind: 'liveness',
-    edits: [inReplica('core/maintenance/leader-duties', 'peers.hasAcknowledgedAfter(', 'peers.isHeardAfter(')],
-    test: replicaTest('core/maintenance/leader-duties.slow'),
+    edits: [inCore('maintenance/leader-duties', 'peers.hasAcknowledgedAfter(', 'peers.isHeardAfter(')],
+    test: coreTest('maintenance/leader-duties.slow'),
   },
 ];

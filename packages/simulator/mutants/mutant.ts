@@ -53,7 +53,11 @@ function testsOf(folder: string): TestPath {
 }
 
 export const inApi: Editor = editorOf('api');
-export const inArchive: Editor = editorOf('archive');
+export const inIo: Editor = editorOf('io');
+export const inWal: Editor = editorOf('wal');
+export const inTransport: Editor = editorOf('transport');
+export const inCore: Editor = editorOf('core');
+export const inBackup: Editor = editorOf('backup');
 export const inRaft: Editor = editorOf('raft');
 export const inStore: Editor = editorOf('store');
 export const inReplica: Editor = editorOf('replica');
@@ -61,6 +65,11 @@ export const inServer: Editor = editorOf('server');
 
 export const raftTest: TestPath = testsOf('raft');
 export const storeTest: TestPath = testsOf('store');
+export const ioTest: TestPath = testsOf('io');
+export const walTest: TestPath = testsOf('wal');
+export const transportTest: TestPath = testsOf('transport');
+export const coreTest: TestPath = testsOf('core');
+export const backupTest: TestPath = testsOf('backup');
 export const replicaTest: TestPath = testsOf('replica');
 export const serverTest: TestPath = testsOf('server');
 export const cliTest: TestPath = testsOf('cli');

@@ -1,5 +1,5 @@
 /** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
-import { cliTest, inReplica, type Mutant, replicaTest } from './mutant.js';
+import { cliTest, coreTest, inCore, inIo, inReplica, ioTest, type Mutant } from './mutant.js';
 
 const foundInDeployments = {
   bug: 'own',
@@ -15,13 +15,13 @@ export const operators: readonly Mutant[] = [
     planted: 'stop conditions: a member stops as soon as one other calls it removed, though it has a quorum',
     kind: 'liveness',
     edits: [
-      inReplica(
-        'core/maintenance/stop-conditions',
+      inCore(
+        'maintenance/stop-conditions',
         "return voteResult(config, (id) => !reporters.has(id)) === 'lost';",
         'return reporters.size > 0;',
       ),
     ],
-    test: replicaTest('core/maintenance/stop-conditions'),
+    test: coreTest('maintenance/stop-conditions'),
   },
   {
     bug: 'own',
@@ -29,37 +29,31 @@ export const operators: readonly Mutant[] = [
     planted:
       'bootstrap: a member with an empty directory bootstraps the cluster on its list once nobody else has answered for a while',
     kind: 'safety',
-    edits: [inReplica('core/boot/static-bootstrap', 'isLastCall && answered >= quorum', 'isLastCall')],
-    test: replicaTest('core/boot/static-bootstrap'),
+    edits: [inCore('boot/static-bootstrap', 'isLastCall && answered >= quorum', 'isLastCall')],
+    test: coreTest('boot/static-bootstrap'),
   },
   {
     bug: 'own',
     name: 'moved-members-not-found',
     planted: 'peers: what others say of the places of members counts for nothing',
     kind: 'liveness',
-    edits: [
-      inReplica(
-        'core/members/peers',
-        'located({ id, address }) {',
-        'located({ id, address }) {\n        return false;',
-      ),
-    ],
-    test: replicaTest('core/members/peers'),
+    edits: [inCore('members/peers', 'located({ id, address }) {', 'located({ id, address }) {\n        return false;')],
+    test: coreTest('members/peers'),
   },
   {
     bug: 'own',
     name: 'earlier-move-believed',
     planted: 'peers: an address in the log replaces a later one, under which the member has introduced itself',
     kind: 'liveness',
-    edits: [inReplica('core/members/peers', 'if (this.#introduced.get(id) === from)', 'if (from !== to)')],
-    test: replicaTest('core/members/peers'),
+    edits: [inCore('members/peers', 'if (this.#introduced.get(id) === from)', 'if (from !== to)')],
+    test: coreTest('members/peers'),
   },
   {
     bug: 'own',
     name: 'lost-answer-founds',
     planted: 'boot: a member that was told nothing bootstraps a cluster, though one has just added it',
     kind: 'safety',
-    edits: [inReplica('core/boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
+    edits: [inCore('boot/boot', "if (answer.kind === 'nothing' && peerAddress !== '')", 'if (false)')],
   },
   {
     bug: 'own',
@@ -67,8 +61,8 @@ export const operators: readonly Mutant[] = [
     planted: 'leader: a join that waits for another change is carried out as it was planned before that change',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/maintenance/leader-duties',
+      inCore(
+        'maintenance/leader-duties',
         'this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));',
         'this.#add(request, (request.plan ??= planAdd(this.#view(request), operation.request, this.#newMemberId())));',
       ),
@@ -79,7 +73,7 @@ export const operators: readonly Mutant[] = [
     name: 'restored-apart-under-one-id',
     planted: 'restore: members whose revisions were raised differently get the ids of one cluster',
     kind: 'safety',
-    edits: [inReplica('adapters/system/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
+    edits: [inReplica('member/arguments/member-ids', '`, revisions raised by ${bumpRevision}`', "''")],
     test: cliTest('backup/restore-plan'),
   },
   {
@@ -88,8 +82,8 @@ export const operators: readonly Mutant[] = [
     planted: 'driver: a process that stood still goes on at once, though another one may have taken its data directory',
     kind: 'safety',
     edits: [
-      inReplica('core/driver', 'if (this.#ownership?.isDoubtful === true)', 'if (false)'),
-      inReplica('core/driver', 'if (!ownership.isDoubtful)', 'if (true)'),
+      inCore('driver', 'if (this.#ownership?.isDoubtful === true)', 'if (false)'),
+      inCore('driver', 'if (!ownership.isDoubtful)', 'if (true)'),
     ],
   },
   {
@@ -98,27 +92,27 @@ export const operators: readonly Mutant[] = [
     planted: 'takeover: another machine takes a data directory at once, whether its holder shows signs of life or not',
     kind: 'safety',
     edits: [
-      inReplica('core/ownership/takeover', 'nowMs + stillMs', 'nowMs'),
-      inReplica('core/ownership/takeover', 'if (last === sign)', 'if (true)'),
+      inIo('ownership/takeover', 'nowMs + stillMs', 'nowMs'),
+      inIo('ownership/takeover', 'if (last === sign)', 'if (true)'),
     ],
-    test: replicaTest('core/ownership/ownership'),
+    test: ioTest('ownership/ownership'),
   },
   {
     ...foundInDeployments,
     name: 'former-member-bootstraps',
     planted: 'boot: a removed member that has set its data aside counts as new',
-    edits: [inReplica('core/boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined')],
+    edits: [inCore('boot/boot', 'readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE)', 'undefined')],
   },
   {
     ...foundInDeployments,
     name: 'second-cluster-ignored',
     planted: 'second cluster: a member stays ready beside a working cluster of its size',
-    edits: [inReplica('core/members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
+    edits: [inCore('members/second-cluster', 'mustYield: isOutnumbered ||', 'mustYield:')],
   },
   {
     ...foundInDeployments,
     name: 'two-restores-mix',
     planted: 'restores: members from two restores of one backup accept each other',
-    edits: [inReplica('core/members/directory-marks', 'other.mark !== mark', 'false')],
+    edits: [inCore('members/directory-marks', 'other.mark !== mark', 'false')],
   },
 ];

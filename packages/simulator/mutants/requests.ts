@@ -1,5 +1,5 @@
 /** Mutants that break client responses or the state machine. */
-import { inApi, inReplica, inStore, type Mutant, replicaTest, storeTest } from './mutant.js';
+import { coreTest, inApi, inCore, inStore, type Mutant, storeTest } from './mutant.js';
 
 export const requests: readonly Mutant[] = [
   {
@@ -7,8 +7,8 @@ export const requests: readonly Mutant[] = [
     name: 'answer-of-another-entry',
     planted: 'requests: a proposal is answered by whatever is applied at its index',
     kind: 'safety',
-    edits: [inReplica('core/requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
-    test: replicaTest('core/requests/requests'),
+    edits: [inCore('requests/requests', 'if (proposed.term === term)', 'if (proposed.term >= 0)')],
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'B30',
@@ -16,11 +16,7 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: an unknown outcome is told as a refusal',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/common/failure',
-        "failure('outcome-unknown', 'unknown',",
-        "failure('outcome-unknown', 'rejected',",
-      ),
+      inCore('common/failure', "failure('outcome-unknown', 'unknown',", "failure('outcome-unknown', 'rejected',"),
     ],
   },
   {
@@ -29,10 +25,10 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: what nobody may be left to decide is never answered',
     kind: 'liveness',
     edits: [
-      inReplica('core/requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
-      inReplica('core/requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
+      inCore('requests/requests', 'failUndecided() {', 'failUndecided() {\n        return;'),
+      inCore('requests/requests', 'this.#proposed.takeIf(isLate)', '[]'),
     ],
-    test: replicaTest('core/requests/requests'),
+    test: coreTest('requests/requests'),
     outOfReach: 'clients of the simulator have time limits of their own, as real ones have',
   },
   {
@@ -41,15 +37,15 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: what was sent to a leader that is lost is sent to the next one',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/requests/requests',
+      inCore(
+        'requests/requests',
         `this.#forwarded.takeIf(isLate))
             this.end(request, outcomeUnknown);`,
         `this.#forwarded.takeIf(isLate))
             this.wait(request);`,
       ),
     ],
-    test: replicaTest('core/requests/requests'),
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -57,15 +53,15 @@ export const requests: readonly Mutant[] = [
     planted: 'requests: a proposal at an index that a snapshot jumped over is taken for overwritten and proposed again',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/requests/requests',
+      inCore(
+        'requests/requests',
         `takeIf((_, at) => at <= index))
             this.#failProposed(proposed, outcomeUnknown);`,
         `takeIf((_, at) => at <= index))
             proposed.overwritten();`,
       ),
     ],
-    test: replicaTest('core/requests/requests'),
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -73,22 +69,16 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: a proposal whose index this leader uses again is proposed again, though another log may hold it',
     kind: 'safety',
-    edits: [
-      inReplica(
-        'core/requests/requests',
-        'this.#displaced.push({ index, proposed: former });',
-        'former.overwritten();',
-      ),
-    ],
-    test: replicaTest('core/requests/requests'),
+    edits: [inCore('requests/requests', 'this.#displaced.push({ index, proposed: former });', 'former.overwritten();')],
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'own',
     name: 'forwarded-request-taken-twice',
     planted: 'requests: a forwarded request that arrives twice is proposed twice',
     kind: 'safety',
-    edits: [inReplica('core/requests/taken-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
-    test: replicaTest('core/requests/requests'),
+    edits: [inCore('requests/taken-requests', 'if (ids[slot] >= requestId)', 'if (requestId < 0)')],
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -96,8 +86,8 @@ export const requests: readonly Mutant[] = [
     planted:
       'requests: what a removed member had forwarded is taken again when it comes a second time, for it is forgotten',
     kind: 'safety',
-    edits: [inReplica('core/requests/request-router', 'this.#owner.isRemoved(from) || ', '')],
-    test: replicaTest('core/requests/requests'),
+    edits: [inCore('requests/request-router', 'this.#owner.isRemoved(from) || ', '')],
+    test: coreTest('requests/requests'),
   },
   {
     bug: 'own',
@@ -106,13 +96,13 @@ export const requests: readonly Mutant[] = [
       'requests: a member that restarts numbers what it forwards from 1 again, so a response to its former life ends another request',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/replica',
+      inCore(
+        'replica',
         "new Requests(1 + seams.random.stream('forward-ids').integer(FORWARD_ID_BOUND))",
         'new Requests(1)',
       ),
     ],
-    test: replicaTest('core/requests/follower-writes.slow'),
+    test: coreTest('requests/follower-writes.slow'),
   },
   {
     bug: 'B75',
@@ -194,7 +184,7 @@ export const requests: readonly Mutant[] = [
     name: 'proposal-waits-for-its-index',
     planted: "requests: a deposed leader's proposal waits until other writes fill its log index",
     kind: 'liveness',
-    edits: [inReplica('core/requests/requests', 'this.#appliedTerm = term;', '')],
+    edits: [inCore('requests/requests', 'this.#appliedTerm = term;', '')],
     test: 'packages/simulator/dist/test/liveness-run.slow.test.js',
     outOfReach: 'new requests fill the log in these runs; runs that send nothing new are in that test',
   },

@@ -1,5 +1,5 @@
 /** Mutants that break how members take, send, install and restart from snapshots. */
-import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
+import { coreTest, inCore, inRaft, inWal, type Mutant, raftTest, walTest } from './mutant.js';
 
 const RESET_CHECK = 'assert(snapshot.index > this.commit && !this.matches(snapshot.index, snapshot.term),';
 
@@ -36,8 +36,8 @@ export const snapshots: readonly Mutant[] = [
         'if (snapshot.index > log.commit && log.matches(snapshot.index, snapshot.term)) {',
       ),
       inRaft('log/log', RESET_CHECK, 'assert(snapshot.index > 0,'),
-      inReplica(
-        'core/snapshots/snapshots',
+      inCore(
+        'snapshots/snapshots',
         'if (begin.metadata.index > this.#owner.raft.commit) {',
         'if (begin.metadata.index > 0) {',
       ),
@@ -50,13 +50,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'log: a snapshot whose last entry was committed in another term is accepted at the start',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/replay',
+      inWal(
+        'replay',
         'if (this.#hardState.commit < index || this.#termAtSnapshot === undefined || this.#termAtSnapshot === term) {',
         'if (index >= 0) {',
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
     outOfReach:
       'a snapshot file is made from what the member has applied, or offered by its leader, and names cluster and member: only an operator who copies files could bring one of another history',
   },
@@ -73,8 +73,8 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot files: learners are read back as voters',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/format/snapshot-header',
+      inWal(
+        'format/snapshot-header',
         'return { voters, learners,',
         'return { voters: [...voters, ...learners].sort((a, b) => a - b), learners: [],',
       ),
@@ -106,13 +106,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: a snapshot that was being taken when a newer one was installed is finished, and takes its place',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/snapshots/snapshots',
+      inCore(
+        'snapshots/snapshots',
         'this.#arrived = undefined;\n        this.#taker.abort();',
         'this.#arrived = undefined;',
       ),
     ],
-    test: replicaTest('core/snapshots/snapshot-due.slow'),
+    test: coreTest('snapshots/snapshot-due.slow'),
   },
   {
     bug: 'B41',
@@ -120,8 +120,8 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: the log is released up to what is applied, not up to the snapshot',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/snapshots/snapshots',
+      inCore(
+        'snapshots/snapshots',
         'this.#owner.wal.release(snapshot.index, this.#tolerate);',
         'this.#owner.wal.release(this.#owner.state().appliedIndex, this.#tolerate);',
       ),
@@ -132,8 +132,8 @@ export const snapshots: readonly Mutant[] = [
     name: 'gap-accepted-at-start',
     planted: 'log: a log that begins after the end of the snapshot is accepted',
     kind: 'safety',
-    edits: [inReplica('wal/replay', 'if (position.index <= this.#snapshot.index)', 'if (position.index >= 0)')],
-    test: replicaTest('wal/wal.slow'),
+    edits: [inWal('replay', 'if (position.index <= this.#snapshot.index)', 'if (position.index >= 0)')],
+    test: walTest('wal.slow'),
   },
   {
     bug: 'B51',
@@ -141,8 +141,8 @@ export const snapshots: readonly Mutant[] = [
     planted: 'replica: a loaded snapshot is taken for that of one entry before, which is applied again',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/boot/recovery',
+      inCore(
+        'boot/recovery',
         'return loader.finish(step.value);',
         'return loader.finish({ ...step.value, index: step.value.index - 1 });',
       ),
@@ -154,13 +154,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot receiver: chunks are taken in whatever order they come',
     kind: 'crash',
     edits: [
-      inReplica(
-        'core/snapshots/snapshot-receiver',
+      inCore(
+        'snapshots/snapshot-receiver',
         'if (chunk.offset !== transfer.receivedBytes) {',
         'if (chunk.offset < 0) {',
       ),
     ],
-    test: replicaTest('core/snapshots/snapshot-transfer'),
+    test: coreTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'B54',
@@ -195,8 +195,8 @@ export const snapshots: readonly Mutant[] = [
     planted: 'log: at the start a snapshot replaces the log that goes on after it',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/replay',
+      inWal(
+        'replay',
         'if (this.#termAtSnapshot === term)',
         'if (this.#termAtSnapshot === term && (index === 0 || this.#lastIndex === index))',
       ),
@@ -208,13 +208,13 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot files: of two the older one is loaded',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/snapshot-file',
+      inWal(
+        'snapshot-file',
         'found.toSorted((a, b) => b.index - a.index || b.term - a.term)',
         'found.toSorted((a, b) => a.index - b.index || a.term - b.term)',
       ),
     ],
-    test: replicaTest('wal/snapshot-file'),
+    test: walTest('snapshot-file'),
   },
   {
     bug: 'own',
@@ -223,13 +223,13 @@ export const snapshots: readonly Mutant[] = [
       'replica: messages leave after the entries of the same turn are applied, so a snapshot is newer than it says',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/replica',
+      inCore(
+        'replica',
         'this.#outbox.sendReady(ready, this.#nowTick);',
         'if (ready.snapshot !== undefined) this.#outbox.sendReady(ready, this.#nowTick);',
       ),
-      inReplica(
-        'core/replica',
+      inCore(
+        'replica',
         'this.#applier.apply(this.#state, ready.committedEntries);',
         `this.#applier.apply(this.#state, ready.committedEntries);
         for (const message of ready.snapshot === undefined ? ready.messages : [])
@@ -244,18 +244,18 @@ export const snapshots: readonly Mutant[] = [
       'snapshots: a member that restarts numbers its transfers from 1 again, and receivers keep those of earlier terms, so that chunks of two of them mix',
     kind: 'crash',
     edits: [
-      inReplica(
-        'core/snapshots/snapshots',
+      inCore(
+        'snapshots/snapshots',
         "firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),",
         'firstTransferId: 1,',
       ),
-      inReplica(
-        'core/snapshots/snapshot-receiver',
+      inCore(
+        'snapshots/snapshot-receiver',
         'const isRefused = commit >= begin.metadata.index || term > begin.term;',
         'const isRefused = commit >= begin.metadata.index;',
       ),
     ],
-    test: replicaTest('core/snapshots/snapshot-transfer'),
+    test: coreTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -263,14 +263,14 @@ export const snapshots: readonly Mutant[] = [
     planted: 'snapshot sender: a transfer that waits for its own limit of bytes takes its receiver for silent',
     kind: 'liveness',
     edits: [
-      inReplica(
-        'core/snapshots/snapshot-sender',
+      inCore(
+        'snapshots/snapshot-sender',
         'transfer.lastSentTick < resendTicks',
         'transfer.lastSentTick < resendTicks || this.#budgetBytes <= 0',
       ),
     ],
     outOfReach: 'responses to heartbeats keep the transfer alive too',
-    test: replicaTest('core/snapshots/snapshot-transfer'),
+    test: coreTest('snapshots/snapshot-transfer'),
   },
   {
     bug: 'own',
@@ -279,7 +279,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
-      inReplica('core/maintenance/log-window', 'Math.min(floorIndex, ', 'Math.min('),
+      inCore('maintenance/log-window', 'Math.min(floorIndex, ', 'Math.min('),
     ],
     test: raftTest('transcripts'),
   },
@@ -288,24 +288,24 @@ export const snapshots: readonly Mutant[] = [
     name: 'snapshot-in-place-before-it-is-synced',
     planted: 'snapshot files: renamed without having been synced',
     kind: 'safety',
-    edits: [inReplica('wal/snapshot-file', '(next) => this.#disk.sync(this.#temporary, next),', '')],
-    test: replicaTest('wal/snapshot-file'),
+    edits: [inWal('snapshot-file', '(next) => this.#disk.sync(this.#temporary, next),', '')],
+    test: walTest('snapshot-file'),
   },
   {
     bug: 'own',
     name: 'snapshot-name-not-synced',
     planted: 'snapshot files: the log is released before the new name of the snapshot is durable',
     kind: 'safety',
-    edits: [inReplica('wal/snapshot-file', '(next) => this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, next),', '')],
-    test: replicaTest('wal/snapshot-file'),
+    edits: [inWal('snapshot-file', '(next) => this.#disk.syncDirectory(SNAPSHOT_DIRECTORY, next),', '')],
+    test: walTest('snapshot-file'),
   },
   {
     bug: 'own',
     name: 'snapshot-name-taken-for-durable-at-start',
     planted: 'log: a start does not make sure of the name of the snapshot that it begins after',
     kind: 'safety',
-    edits: [inReplica('wal/log', 'state.hasSnapshot ? [this.#syncSnapshots, ...logSteps] : logSteps', 'logSteps')],
-    test: replicaTest('wal/snapshot-file'),
+    edits: [inWal('log', 'state.hasSnapshot ? [this.#syncSnapshots, ...logSteps] : logSteps', 'logSteps')],
+    test: walTest('snapshot-file'),
     outOfReach:
       'it takes a failed sync of the directory right behind the renaming of a snapshot from a leader, a start, and a loss of power before the next snapshot: once in 6,000 runs',
   },

@@ -1,5 +1,5 @@
 /** Mutants that break leases, watches, locks and the bounds of counters. */
-import { inApi, inReplica, inServer, inStore, type Mutant, replicaTest, serverTest, storeTest } from './mutant.js';
+import { coreTest, inApi, inCore, inServer, inStore, type Mutant, serverTest, storeTest } from './mutant.js';
 
 export const stateMachine: readonly Mutant[] = [
   {
@@ -40,13 +40,13 @@ export const stateMachine: readonly Mutant[] = [
     planted: 'lessor: a leader that stood still ends leases before it has heard the renewals that wait at its door',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/maintenance/lessor',
+      inCore(
+        'maintenance/lessor',
         'nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs',
         'nowMs < 0',
       ),
     ],
-    test: replicaTest('core/maintenance/lessor'),
+    test: coreTest('maintenance/lessor'),
   },
   {
     bug: 'B72',
@@ -144,7 +144,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'time-lags-by-each-stamp',
     planted: 'cluster time: a leader sets its time back to each stamp of its own when that is applied',
     kind: 'liveness',
-    edits: [inReplica('core/maintenance/cluster-time', 'if (isOwn)\n            return;\n', '')],
-    test: replicaTest('core/maintenance/cluster-time'),
+    edits: [inCore('maintenance/cluster-time', 'if (isOwn)\n            return;\n', '')],
+    test: coreTest('maintenance/cluster-time'),
   },
 ];

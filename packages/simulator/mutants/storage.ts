@@ -1,5 +1,5 @@
 /** Mutants that break the on-disk log or member startup. */
-import { inRaft, inReplica, type Mutant, raftTest, replicaTest } from './mutant.js';
+import { coreTest, inCore, inIo, inRaft, inWal, ioTest, type Mutant, raftTest, walTest } from './mutant.js';
 
 /** The simulator cannot detect bugs in directory locking, because each simulated member has its own disk. */
 const LOCKS = 'who uses a directory is known to the operating system alone';
@@ -10,8 +10,8 @@ export const storage: readonly Mutant[] = [
     name: 'living-holder-overlooked',
     planted: 'directory lock: a process takes a directory that another one has open',
     kind: 'safety',
-    edits: [inReplica('adapters/disk/directory-lock', "if (state === 'alive')", "if (state === 'nobody')")],
-    test: replicaTest('adapters/disk/directory-lock.slow'),
+    edits: [inIo('disk/directory-lock', "if (state === 'alive')", "if (state === 'nobody')")],
+    test: ioTest('disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },
   {
@@ -19,8 +19,8 @@ export const storage: readonly Mutant[] = [
     name: 'writes-after-a-standstill',
     planted: 'disk: a process that stood still writes on, though another one may have taken its directory meanwhile',
     kind: 'safety',
-    edits: [inReplica('adapters/disk/file-disk', '!(lock.isDoubtful || BY_PATH.has(operation))', 'lock !== null')],
-    test: replicaTest('adapters/disk/directory-lock.slow'),
+    edits: [inIo('disk/file-disk', '!(lock.isDoubtful || BY_PATH.has(operation))', 'lock !== null')],
+    test: ioTest('disk/directory-lock.slow'),
     outOfReach: LOCKS,
   },
   {
@@ -38,13 +38,13 @@ export const storage: readonly Mutant[] = [
     planted: 'log: at the start an entry that replaces another one leaves those after it',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/entry-run',
+      inWal(
+        'entry-run',
         'list.length = length;',
         '(this.tails ??= []).push(list.splice(length, list.length).slice(1));',
       ),
-      inReplica(
-        'wal/entry-run',
+      inWal(
+        'entry-run',
         'this.#ends.push(end);',
         `this.#ends.push(end);
         const lists = [this.#terms, this.#types, this.#payloads, this.#starts, this.#ends];
@@ -52,7 +52,7 @@ export const storage: readonly Mutant[] = [
         this.tails = undefined;`,
       ),
     ],
-    test: replicaTest('wal/replay'),
+    test: walTest('replay'),
   },
   {
     bug: 'B35',
@@ -60,7 +60,7 @@ export const storage: readonly Mutant[] = [
     planted:
       'membership: who asks to join under a known name gets the id of the member that had it, whatever its directory',
     kind: 'safety',
-    edits: [inReplica('core/members/membership', 'return present.instance === request.instance;', 'return true;')],
+    edits: [inCore('members/membership', 'return present.instance === request.instance;', 'return true;')],
   },
   {
     bug: 'B35',
@@ -69,23 +69,23 @@ export const storage: readonly Mutant[] = [
       'bootstrap: a member that has lost its directory bootstraps itself once more under the id of the list, though the others know that it was started',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/boot/static-bootstrap',
+      inCore(
+        'boot/static-bootstrap',
         'if (!view.members.some(({ id, isStarted }) => id === memberId && isStarted))',
         'if (true)',
       ),
-      inReplica(
-        'core/maintenance/publishing',
+      inCore(
+        'maintenance/publishing',
         'else if (!isPublished || known.instance !== instance)',
         'else if (!isPublished || known.instance === "")',
       ),
-      inReplica(
-        'core/maintenance/stop-conditions',
+      inCore(
+        'maintenance/stop-conditions',
         "return taken === '' || taken === directoryOfGivenId ?",
         'return taken !== undefined ?',
       ),
     ],
-    test: replicaTest('core/boot/static-bootstrap'),
+    test: coreTest('boot/static-bootstrap'),
   },
   {
     bug: 'B35',
@@ -93,8 +93,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'bootstrap: whoever answers a member with an empty directory goes by what it has applied, and not by what stands in its log',
     kind: 'safety',
-    edits: [inReplica('core/members/peer-view', 'return found;', 'return [];')],
-    test: replicaTest('core/members/peer-view'),
+    edits: [inCore('members/peer-view', 'return found;', 'return [];')],
+    test: coreTest('members/peer-view'),
   },
   {
     bug: 'B35',
@@ -103,13 +103,13 @@ export const storage: readonly Mutant[] = [
       'replica: whoever has bootstrapped a cluster alone, and again with an empty directory, follows those added since',
     kind: 'safety',
     edits: [
-      inReplica(
-        'core/replica',
+      inCore(
+        'replica',
         'if (this.#halted || isStranger(from, this.#options.memberId, this.#state))',
         'if (this.#halted)',
       ),
     ],
-    test: replicaTest('core/maintenance/stop-conditions'),
+    test: coreTest('maintenance/stop-conditions'),
   },
   {
     bug: 'B35',
@@ -117,8 +117,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
-    edits: [inReplica('core/maintenance/stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
-    test: replicaTest('core/maintenance/stop-conditions'),
+    edits: [inCore('maintenance/stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
+    test: coreTest('maintenance/stop-conditions'),
   },
   {
     bug: 'B35',
@@ -126,13 +126,13 @@ export const storage: readonly Mutant[] = [
     planted: 'log: a member that has had a log starts with an empty one',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/recovery',
+      inWal(
+        'recovery',
         'if (this.#options.mustExist === true || this.#snapshot.index > 0) {',
         'if (path === undefined) {',
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
   },
   {
     bug: 'B37',
@@ -140,8 +140,8 @@ export const storage: readonly Mutant[] = [
     planted: 'log: what must be synced is only written',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/log',
+      inWal(
+        'log',
         'this.#disk.writeSynced(path, offset, [bytes], written);',
         'this.#disk.write(path, offset, [bytes], written);',
       ),
@@ -153,13 +153,13 @@ export const storage: readonly Mutant[] = [
     planted: "log: a damaged frame is taken for the log's end",
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/recovery',
+      inWal(
+        'recovery',
         "if (reading.kind === 'damaged')",
         "if (reading.kind === 'damaged')\n                return;\n            if (reading.kind === 'none')",
       ),
     ],
-    test: replicaTest('wal/damage.slow'),
+    test: walTest('damage.slow'),
   },
   {
     bug: 'B54',
@@ -178,11 +178,11 @@ export const storage: readonly Mutant[] = [
       'log: a new segment begins though the end of the one before is not synced; and commit indexes are written at once, without a sync',
     kind: 'safety',
     edits: [
-      inReplica('wal/log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
+      inWal('log', 'this.#syncUnsynced((error) => {', '((next) => next(undefined))((error) => {'),
       // This mutant's bug shows only if the log ends in unsynced data, which normally happens only at shutdown. To expose the bug, this
       // second edit makes the member append commit indexes without syncing them.
-      inReplica(
-        'core/persistence',
+      inCore(
+        'persistence',
         'this.#lazyHardState = ready.hardState ?? this.#lazyHardState;',
         `const { hardState } = ready;
             if (hardState !== undefined) {
@@ -193,23 +193,23 @@ export const storage: readonly Mutant[] = [
             }`,
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
   },
   {
     bug: 'own',
     name: 'segment-name-not-synced',
     planted: 'log: a prepared segment is used though its name may get lost',
     kind: 'safety',
-    edits: [inReplica('wal/preparer', '(next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),', '')],
-    test: replicaTest('wal/wal.slow'),
+    edits: [inWal('preparer', '(next) => this.#disk.syncDirectory(WAL_DIRECTORY, next),', '')],
+    test: walTest('wal.slow'),
   },
   {
     bug: 'own',
     name: 'released-behind-a-bare-header',
     planted: 'log: the segments before the last one are removed when that has only its header, and no hard state',
     kind: 'safety',
-    edits: [inReplica('wal/log', 'this.#syncedBytes > SEGMENT_HEADER_BYTES;', 'this.#syncedBytes > 0;')],
-    test: replicaTest('wal/wal.slow'),
+    edits: [inWal('log', 'this.#syncedBytes > SEGMENT_HEADER_BYTES;', 'this.#syncedBytes > 0;')],
+    test: walTest('wal.slow'),
   },
   {
     bug: 'own',
@@ -217,13 +217,13 @@ export const storage: readonly Mutant[] = [
     planted: 'log: a segment whose first write failed, or was torn within its header, is taken for a damaged one',
     kind: 'crash',
     edits: [
-      inReplica(
-        'wal/recovery',
+      inWal(
+        'recovery',
         'if (!isWholeHeader(this.#platform, first) && this.#endsWithin(path, SEGMENT_HEADER_BYTES))',
         'if (sequence < 0)',
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
   },
   {
     bug: 'own',
@@ -232,13 +232,13 @@ export const storage: readonly Mutant[] = [
       'log: the hard state is written at the beginning of a segment only, not behind a header that a crash left alone',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/log',
+      inWal(
+        'log',
         'if (offset <= SEGMENT_HEADER_BYTES && sequence > 1 && !isReset)',
         'if (offset === 0 && sequence > 1 && !isReset)',
       ),
     ],
-    test: replicaTest('wal/segment-beginning.slow'),
+    test: walTest('segment-beginning.slow'),
   },
   {
     bug: 'own',
@@ -246,13 +246,13 @@ export const storage: readonly Mutant[] = [
     planted: "log: what a crash left behind the log's end stays there",
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/recovery',
+      inWal(
+        'recovery',
         'const bytes = new Uint8Array(dirtyEnd - this.#syncedBytes);',
         'const bytes = new Uint8Array(this.#offset - this.#syncedBytes);',
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
   },
   {
     bug: 'own',
@@ -260,12 +260,12 @@ export const storage: readonly Mutant[] = [
     planted: 'log: after a failed write or sync the next one is tried as if nothing had happened',
     kind: 'safety',
     edits: [
-      inReplica(
-        'wal/log',
+      inWal(
+        'log',
         'this.#failure ??= error;\n        this.#refuse(gathered, error);',
         'this.#succeed(gathered);\n        return;',
       ),
     ],
-    test: replicaTest('wal/wal.slow'),
+    test: walTest('wal.slow'),
   },
 ];

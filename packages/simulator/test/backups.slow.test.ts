@@ -1,8 +1,8 @@
 /** Tests continuous backup on simulated clusters with a faulty bucket. `quorate simulate --backups` runs more seeds. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Archive } from '@quorate/archive';
-import { containsCommand } from '@quorate/replica/internal';
+import type { Archive } from '@quorate/backup';
+import { containsCommand } from '@quorate/core';
 import { backupScenarioOf, runBackups } from '../src/backups/run.js';
 import type { RunResult } from '../src/swarm/run.js';
 

@@ -1,7 +1,7 @@
 /** Tests fault injection: delayed and duplicated frames, disk corruption and fault plans. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { MemoryDisk } from '@quorate/replica/internal';
+import { MemoryDisk } from '@quorate/io/virtual';
 import { run, SeededRandom } from '../src/index.js';
 import { damageDisk } from '../src/world/devices/damage.js';
 import { FrameInbox } from '../src/world/inbox.js';

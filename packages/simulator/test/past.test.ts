@@ -1,7 +1,7 @@
 /** Tests the checker for reads of a member's local state. Such reads may be stale, but must never return a wrong value. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { nodePlatform } from '@quorate/replica/internal';
+import { nodePlatform } from '@quorate/io/node';
 import { putOf, rangeOf, Store } from '@quorate/store';
 import { PastReads } from '../src/checks/past.js';
 import { Values } from '../src/checks/values.js';

@@ -4,16 +4,18 @@ import {
   type Archive,
   ArchiveError,
   type Catalog,
+  currentTimeline,
   deleteTimeline,
   type Moment,
   notedDamage,
+  parsing,
   planPrune,
   readCatalog,
   restorable,
   type Timeline,
+  verify,
   withoutTimelines,
-} from '@quorate/archive';
-import { currentTimeline, parsing, verify } from '@quorate/replica/backups';
+} from '@quorate/backup';
 import { memberIdText } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';
 import { momentOf } from '../common/moment.js';

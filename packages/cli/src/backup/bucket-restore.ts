@@ -1,18 +1,18 @@
 /** `quorate backup restore`: rebuilds a moment of the continuous backup, and writes it as the data directory of a new cluster's first member. */
 
-import { readCatalog, type Target } from '@quorate/archive';
-import { QuorateError, type RestoreOptions } from '@quorate/replica';
 import {
   branchingDirectory,
-  checkRestore,
   isGrowing,
   LastSeen,
   noteLatest,
   type Rebuilt,
+  readCatalog,
   rebuild,
   renew,
-  restoreState,
-} from '@quorate/replica/backups';
+  type Target,
+} from '@quorate/backup';
+import { QuorateError, type RestoreOptions } from '@quorate/replica';
+import { checkRestore, restoreState } from '@quorate/replica/starting';
 import { memberIdText } from '@quorate/server/common';
 import type { Config } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT, print, table } from '../common/io.js';

@@ -6,8 +6,8 @@ import {
   BucketError,
   type Catalog,
   openArchive,
-} from '@quorate/archive';
-import type { Rebuilt } from '@quorate/replica/backups';
+  type Rebuilt,
+} from '@quorate/backup';
 import { AHEAD_MS_MAX } from '@quorate/server/common';
 import {
   type BackupConfig,

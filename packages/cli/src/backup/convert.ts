@@ -1,5 +1,5 @@
 /** `quorate snapshot convert`: writes a backup as a snapshot that etcd restores. */
-import { convertToEtcd } from '@quorate/replica/backups';
+import { convertToEtcd } from '@quorate/backup/etcd';
 import { printable } from '@quorate/server/common';
 import type { CliIo } from '../common/io.js';
 import { inspected, withBackup } from './opened-backup.js';

@@ -1,5 +1,7 @@
 /** Opens what `quorate snapshot` reads: a backup of Quorate, a snapshot of etcd, or the data directory of a stopped etcd. */
 import { stat } from 'node:fs/promises';
+import { etcdDatabaseIn, openEtcdBackup } from '@quorate/backup/etcd';
+import { nodePlatform } from '@quorate/io/node';
 import {
   inspectSnapshot,
   QuorateError,
@@ -8,10 +10,9 @@ import {
   restore,
   type SnapshotSummary,
 } from '@quorate/replica';
-import { etcdDatabaseIn, openEtcdBackup, restoreConverted } from '@quorate/replica/backups';
-import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/replica/formats';
-import { nodePlatform } from '@quorate/replica/machine';
+import { restoreConverted } from '@quorate/replica/starting';
 import { packingOf } from '@quorate/server/config';
+import { type SnapshotHeader, SnapshotUnframer, WalError } from '@quorate/wal';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type ProgressLine, withProgress } from '../common/progress.js';
 import { readFileStream, startsAsBolt, understood } from './snapshot-file.js';

@@ -8,9 +8,9 @@ import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { messageOf } from '@quorate/api/common/errors';
+import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';
-import { openEtcdBackup } from '@quorate/replica/backups';
 import { CliFailure, EXIT } from '../common/io.js';
 import { writeSteadily } from './steady-writer.js';
 

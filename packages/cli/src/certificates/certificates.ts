@@ -7,7 +7,7 @@ import { X509Certificate } from 'node:crypto';
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/replica/tls';
+import { type CertificateRequest, type KeyPair, makeCertificate, serialOf } from '@quorate/io/tls';
 import { FOLDER_FILES, meaningOf } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { type AuthorityFiles, authorityIn, CLIENT_CA, ignoresCase, MEMBER_CA, ROOT, replace } from './folder.js';

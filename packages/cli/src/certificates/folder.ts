@@ -2,7 +2,7 @@
 import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { certificatesIn, privateKeyIn } from '@quorate/api/node/tls-files';
-import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/replica/tls';
+import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/io/tls';
 import { FOLDER_FILES, USERS_CA } from '@quorate/server/config';
 
 /** One of the directory's two CAs: its common name and its files. */

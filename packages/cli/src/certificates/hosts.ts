@@ -1,6 +1,6 @@
 /** Checks and normalises the hosts that `quorate certificates` writes into a certificate. */
 import { isIP } from 'node:net';
-import { asciiHost } from '@quorate/replica/machine';
+import { asciiHost } from '@quorate/transport/tcp';
 import { CliFailure, EXIT } from '../common/io.js';
 
 /** A wildcard stands for the first label, and clients match it only if at least two labels follow. */

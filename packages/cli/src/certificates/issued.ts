@@ -2,7 +2,7 @@
 import { X509Certificate } from 'node:crypto';
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { type KeyPair, revocationIdOf, serialOf } from '@quorate/replica/tls';
+import { type KeyPair, revocationIdOf, serialOf } from '@quorate/io/tls';
 import { FOLDER_FILES } from '@quorate/server/config';
 import { CLIENT_CA, revokedIn } from './folder.js';
 import { normalHost } from './hosts.js';

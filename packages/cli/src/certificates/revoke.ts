@@ -5,7 +5,7 @@
 import { rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { makeRevocationList } from '@quorate/replica/tls';
+import { makeRevocationList } from '@quorate/io/tls';
 import { FOLDER_FILES } from '@quorate/server/config';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import { authorityIn, CLIENT_CA, MEMBER_CA, ROOT, replace, revokedIn } from './folder.js';

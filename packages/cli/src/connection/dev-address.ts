@@ -35,7 +35,7 @@ export async function devAddress(): Promise<string | undefined> {
     for (const { dir } of notes) rmSync(path.join(dir, FILE), { force: true });
     return undefined;
   }
-  const { isHeldByKernel } = await import('@quorate/replica/machine');
+  const { isHeldByKernel } = await import('@quorate/io/node');
   for (const { dir, address } of notes) if (await isHeldByKernel(dir, DEV_LOCK)) return address;
   return undefined;
 }

@@ -4,7 +4,7 @@
  */
 import { existsSync, openSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
+import { operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
 import { HOST_SOCKET, printable, socketEndpoint } from '@quorate/server/common';
 import { CliFailure, EXIT } from '../common/io.js';
 

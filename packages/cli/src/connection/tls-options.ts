@@ -9,7 +9,7 @@ import type * as nodeTls from 'node:tls';
 import { unreadable } from '@quorate/api/common/unreadable';
 import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/node/tls-files';
 import type { TlsOptions } from '@quorate/client';
-import { readRevocations, revocationIdOf } from '@quorate/replica/tls';
+import { readRevocations, revocationIdOf } from '@quorate/io/tls';
 import { FOLDER_FILES, meaningOf } from '@quorate/server/config';
 import type { CallSecurity } from '@quorate/server/tls/call-security';
 import { type Command, Option } from 'commander';

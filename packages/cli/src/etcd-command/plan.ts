@@ -1,7 +1,7 @@
 /** Builds a server configuration from etcd's flags. Reports all errors together, and uses etcd's error messages where they exist. */
 
+import { BCRYPT_COSTS } from '@quorate/io/passwords';
 import type { OpenOptions } from '@quorate/replica';
-import { BCRYPT_COSTS } from '@quorate/replica/machine';
 import { printable } from '@quorate/server/common';
 import {
   boolean,

@@ -8,7 +8,7 @@
 import { type ChildProcess, spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 import { windowsProgram } from './start-command.js';
 
 /** Time between SIGTERM and SIGKILL. */

@@ -7,7 +7,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 
 const EXTENSIONS = ['.com', '.exe', '.bat', '.cmd'];

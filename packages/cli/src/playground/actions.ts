@@ -1,6 +1,6 @@
 /** Carries out the person's clicks on a cluster, and says what each one did. */
 
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 import { RequestFailure, send } from '@quorate/server/calling';
 import type { LinkState, MemberActionKind, PlaygroundCalls, ReadConsistency } from '@quorate/ui/protocol/playground';
 import type { PlaygroundCluster } from './cluster.js';

@@ -2,21 +2,12 @@
  * The links between members. Each member advertises the address of a relay in this process, so all Raft traffic passes through here.
  *
  * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's state demands, and
- * decodes a copy of the messages for the narrator. Queries (tcp/query.ts of replica) name no sender; they carry only addresses, and pass.
+ * decodes a copy of the messages for the narrator. Queries (transport/src/tcp/query.ts of replica) name no sender; they carry only addresses, and pass.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import {
-  decodeHello,
-  decodePeerMessage,
-  FrameParser,
-  HandshakeReader,
-  type Hello,
-  RAFT_CODES,
-  TCP_LIMITS,
-  VERSIONS,
-  type WireMessage,
-} from '@quorate/replica/formats';
-import { nodePlatform } from '@quorate/replica/machine';
+import { nodePlatform } from '@quorate/io/node';
+import { decodeHello, FrameParser, HandshakeReader, type Hello, TCP_LIMITS } from '@quorate/transport/tcp';
+import { decodePeerMessage, RAFT_CODES, VERSIONS, type WireMessage } from '@quorate/transport/wire';
 import type { LinkState } from '@quorate/ui/protocol/playground';
 import { type RelayRules, TcpRelay } from './relay.js';
 

@@ -5,8 +5,9 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { holdByKernel, listenAtHost, withPort } from '@quorate/replica/machine';
+import { holdByKernel } from '@quorate/io/node';
 import { parseConfig } from '@quorate/server/config';
+import { listenAtHost, withPort } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import {
   DEV_DIRECTORY_PREFIX,

@@ -1,7 +1,7 @@
 /** The watches that last as long as a server's process: on its settings file, and on its main thread. */
 import { statSync } from 'node:fs';
 import path from 'node:path';
-import { WatchedFiles } from '@quorate/replica/machine';
+import { WatchedFiles } from '@quorate/io/node';
 import { errorFields } from '@quorate/server/common';
 import { type Config, withDefaults } from '@quorate/server/config';
 import { createLog, DURATION_MARK, type LiveSettings, type Log, logBlockedThread } from '@quorate/server/running';

@@ -222,7 +222,7 @@ function onStopRequest(log: Log, live: LiveSettings, stop: (signal: StopSignal) 
       'reading settings and certificates again; this signal stops only a server in a terminal',
     );
     live.reload(true);
-    void import('@quorate/replica/tls').then(({ TlsCredentials }) => TlsCredentials.reloadAll());
+    void import('@quorate/io/tls').then(({ TlsCredentials }) => TlsCredentials.reloadAll());
   };
   process.on('SIGHUP', reload);
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM'], stop);

@@ -3,17 +3,19 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import {
   type Archive,
   type Catalog,
+  type ClockNote,
   holdsUpload,
+  isEvidence,
   isUnproven,
   openArchive,
+  REVISION_GAP,
   readCatalog,
+  readNotes,
   readTimelines,
   type Timeline,
   type TimelineRecord,
-} from '@quorate/archive';
-import { type ClockNote, isEvidence, readNotes } from '@quorate/archive/format/notes';
+} from '@quorate/backup';
 import type { MemberStatus } from '@quorate/replica';
-import { REVISION_GAP } from '@quorate/replica/backups';
 import { backupOptions } from '@quorate/server/config';
 import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import type { Context } from '../connection/client-command.js';

@@ -1,8 +1,7 @@
 /** Reads a past state from the continuous backup, for an undo that goes further back than the history. The state is rebuilt in memory. */
 import { setImmediate } from 'node:timers/promises';
-import { type Archive, type Catalog, holdsUpload, readCatalog, type Target } from '@quorate/archive';
+import { type Archive, type Catalog, holdsUpload, readCatalog, rebuild, type Target } from '@quorate/backup';
 import type { MemberStatus } from '@quorate/replica';
-import { rebuild } from '@quorate/replica/backups';
 import { memberIdText } from '@quorate/server/common';
 import { rangeOf, type Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';

@@ -16,9 +16,9 @@ import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { brotliDecompressSync } from 'node:zlib';
-import { DirectoryBucket } from '@quorate/archive/bucket/directory-bucket';
+import { DirectoryBucket } from '@quorate/backup';
+import { systemCalendar } from '@quorate/io/node';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
-import { systemCalendar } from '@quorate/replica/machine';
 import { waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
 

@@ -6,14 +6,8 @@ import { chownSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, s
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
-import {
-  makeCertificate,
-  readRevocations,
-  revocationIdOf,
-  TlsAcceptor,
-  TlsCredentials,
-  type TlsOptions,
-} from '@quorate/replica/tls';
+import type { TlsOptions } from '@quorate/io';
+import { makeCertificate, readRevocations, revocationIdOf, TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { checkTlsRelations, formatAddress } from '@quorate/server/config';
 import { ServerTls, statusAt } from '@quorate/server/internal';
 import { TestCa } from '@quorate/testkit';

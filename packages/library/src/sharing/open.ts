@@ -1,7 +1,7 @@
 /** The `open()` of the `quorate` package. The code for sharing, with its client and server, is loaded only if the caller asks for it. */
 import type { Store } from '@quorate/api';
+import { DirectoryInUse, operatingSystem } from '@quorate/io/node';
 import { type ClusterOptions, type MemberStore, open as openAlone } from '@quorate/replica';
-import { DirectoryInUse, operatingSystem } from '@quorate/replica/machine';
 import { checks, unusable } from '@quorate/replica/starting';
 import { warnOfBuildOutput } from './build-output.js';
 import type { SharedOptions, SharedStore } from './types.js';

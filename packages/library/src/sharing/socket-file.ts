@@ -8,7 +8,7 @@
  */
 
 import { closeSync, existsSync, mkdirSync, openSync, rmdirSync, unlinkSync } from 'node:fs';
-import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/replica/machine';
+import { makeFolder, operatingSystem, SOCKET_PATH_BYTES_MAX } from '@quorate/io/node';
 import { invalidArgument, unusable } from '@quorate/replica/starting';
 import { HOST_FOLDER, HOST_SOCKET } from '@quorate/server/common';
 

@@ -25,6 +25,7 @@ import {
 } from '@quorate/api';
 import { numbered } from '@quorate/api/common/fallback';
 import { watchWith } from '@quorate/api/store/boundary';
+import { type Result, resultsMaxOf } from '@quorate/core';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';
 import {
@@ -42,8 +43,6 @@ import {
   unlessUnder,
 } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import type { Result } from '../core/common/failure.js';
-import { resultsMaxOf } from '../core/common/options.js';
 import { invalidArgument } from '../member/arguments/kinds.js';
 import { memoryThere, quotaOptions } from '../member/arguments/memory-quota.js';
 import { type Consistency, type Limits, QuorateError } from '../member/interface/api.js';

@@ -2,8 +2,9 @@
  * Finds out afterwards whether a put has created its key. A put that returned the previous pair would tell the same, but a session cannot
  * keep a large pair, and the put's repetition would then end with an unknown outcome.
  */
+
+import { failure, type Result, success } from '@quorate/core';
 import { type PutOperation, rangeOf, type Store } from '@quorate/store';
-import { failure, type Result, success } from '../core/common/failure.js';
 import { type ServedDoor, UserDoor } from '../member/user-door.js';
 
 const UNTOLD = failure('outcome-unknown', 'unknown', "applied, but this member lacks the put's revision");

@@ -3,8 +3,8 @@
  * the next open() completes an interrupted run. If nothing has changed, existing authentication tokens stay valid.
  */
 import { setTimeout as delay } from 'node:timers/promises';
+import { isPassword } from '@quorate/io/passwords';
 import { SINCE } from '@quorate/store/model/features';
-import { isPassword } from '../adapters/system/passwords.js';
 import type { AuthOptions, AuthRole, AuthUser } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
 import { invalidArgument } from '../member/arguments/kinds.js';

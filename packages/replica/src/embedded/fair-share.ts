@@ -3,8 +3,7 @@
  *
  * Calls that complete immediately resolve as microtasks, so such a loop would otherwise never yield to the event loop.
  */
-import { systemClock } from '../adapters/system/system.js';
-import { soon } from '../adapters/system/timers.js';
+import { soon, systemClock } from '@quorate/io/node';
 
 /** Maximum milliseconds of back-to-back calls before yielding to the event loop. */
 const BLOCKED_MS_MAX = 10;

@@ -1,5 +1,6 @@
 /** Reads ranges and the postponed results of transactions in slices, and converts them for the application. */
 import type { KeyValue, OperationResult, RangeResult } from '@quorate/api';
+import { tooManyResults } from '@quorate/core';
 import {
   FEW_STEPS,
   type LongAnswer,
@@ -9,7 +10,6 @@ import {
   type Response,
   SLICE_STEPS,
 } from '@quorate/store';
-import { tooManyResults } from '../core/common/failure.js';
 import { QuorateError } from '../member/interface/api.js';
 import { toError } from '../member/interface/member-errors.js';
 import { storeError } from '../member/key-value.js';

@@ -2,9 +2,9 @@
 
 import { randomBytes } from 'node:crypto';
 import { showCallers } from '@quorate/api/common/stacks';
+import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
-import { hashPassword, PasswordsBusyError } from '../adapters/system/passwords.js';
 import type { AuthKeys } from '../member/arguments/auth-options.js';
 import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';

@@ -2,12 +2,17 @@
 
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common/backoff';
+import {
+  type Failure,
+  type FailureCode,
+  type LongListener,
+  outcomeUnknown,
+  type ReadDone,
+  type Result,
+} from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import { type Command, encodeCommand, type Response, withTicket } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { type Failure, type FailureCode, outcomeUnknown, type Result } from '../core/common/failure.js';
-import type { ReadDone } from '../core/requests/reads.js';
-import type { LongListener } from '../core/requests/requests.js';
 import { storeError } from '../member/key-value.js';
 import { ownStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';

@@ -4,6 +4,7 @@
  */
 
 import type { KeyValue, OperationResult } from '@quorate/api';
+import { nodePlatform } from '@quorate/io/node';
 import type {
   Compare as CompareMessage,
   DeleteRangeRequest,
@@ -28,7 +29,6 @@ import {
   type KeyValue as StoredKeyValue,
   type TxnOperation,
 } from '@quorate/store';
-import { nodePlatform } from '../adapters/system/platform.js';
 import { checks } from '../member/arguments/kinds.js';
 import { type LeaseIds, updateOf } from './put-updates.js';
 

@@ -1,6 +1,6 @@
 /** A fake clock that tests advance manually. Short timers fire automatically, so that retries work without the test's help. */
 import type { Clock } from '@quorate/api';
-import { nextIteration } from '../adapters/system/timers.js';
+import { nextIteration } from '@quorate/io/node';
 
 interface Timer {
   readonly atMs: number;

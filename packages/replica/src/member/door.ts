@@ -1,5 +1,24 @@
 /** Implements MemberDoor (member/interface/api.ts), the callback-based interface to a running member. */
 import { createHash } from 'node:crypto';
+import {
+  type Behind,
+  behindOf,
+  type CommandWaiter,
+  type Failure,
+  FrozenState,
+  framedState,
+  type HistoryRoom,
+  type LongListener,
+  markOf,
+  type ReadDone,
+  type Replica,
+  type Result,
+  type StateEncoder,
+  type StateMachine,
+  stopping,
+  success,
+} from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import { NO_MEMBER } from '@quorate/raft';
 import { isVoter } from '@quorate/raft/internal';
 import type { Watcher, WatchOptions, WatchSink } from '@quorate/store';
@@ -11,17 +30,7 @@ import {
   type Store,
   type StoreHash,
 } from '@quorate/store';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { type Failure, type Result, stopping, success } from '../core/common/failure.js';
-import type { HistoryRoom } from '../core/maintenance/history.js';
-import { markOf } from '../core/members/directory.js';
-import type { Replica } from '../core/replica.js';
-import { type Behind, behindOf } from '../core/requests/client-gate.js';
-import type { ReadDone } from '../core/requests/reads.js';
-import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
-import { framedState, type StateEncoder } from '../core/state/framed-state.js';
-import { FrozenState, type StateMachine } from '../core/state/state-machine.js';
-import type { DirectoryIds } from '../wal/format/snapshot-header.js';
+import type { DirectoryIds } from '@quorate/wal';
 import { type LiveOptions, storeLimitsOf } from './arguments/live-options.js';
 import {
   type Consistency,

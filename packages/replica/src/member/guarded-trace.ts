@@ -1,6 +1,6 @@
 /** Isolates the member from exceptions thrown by the application's trace callback. */
 
-import type { Trace, TraceEvents, Tracer } from '../seams/index.js';
+import type { Trace, TraceEvents, Tracer } from '@quorate/io';
 import { faultsTo } from './door.js';
 
 /** An application without a trace must still learn that its data may be wrong, or at risk. */

@@ -1,11 +1,9 @@
 /** Implements `member.cluster` over the replica. */
+
+import type { ContinuousBackup } from '@quorate/backup';
+import type { AdminAnswer, AdminOperation, CheckStatus, DirectoryMember, Replica, ReplicaOptions } from '@quorate/core';
 import { isVoter } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
-import type { ReplicaOptions } from '../core/common/options.js';
-import type { CheckStatus } from '../core/members/check-record.js';
-import type { DirectoryMember } from '../core/members/directory.js';
-import type { Replica } from '../core/replica.js';
-import { type AdminAnswer, type AdminOperation } from '../core/requests/admin.js';
 import { CheckedCluster } from './arguments/cluster.js';
 import type {
   AddByUrls,
@@ -20,7 +18,6 @@ import type {
 import { settler } from './interface/member-errors.js';
 import { storeError } from './key-value.js';
 import type { FileCheck } from './repair/file-check.js';
-import type { ContinuousBackup } from './upload/continuous-backup.js';
 import type { UserDoor } from './user-door.js';
 
 /** The parts beside the replica that add to a member's status. */

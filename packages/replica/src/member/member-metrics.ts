@@ -1,9 +1,8 @@
 /** Collects the counters and gauges of a running member. */
-import type { FileDisk } from '../adapters/disk/file-disk.js';
-import type { PeerStats, TcpNetworkStats } from '../adapters/tcp/network.js';
-import type { Replica } from '../core/replica.js';
-import type { ExchangedSnapshots } from '../core/snapshots/snapshots.js';
-import { LEASE_DOUBLINGS } from '../core/state/counters.js';
+
+import { type ExchangedSnapshots, LEASE_DOUBLINGS, type Replica } from '@quorate/core';
+import type { FileDisk } from '@quorate/io/node';
+import type { PeerStats, TcpNetworkStats } from '@quorate/transport/tcp';
 import type { HistogramSnapshot, MemberMetrics, PeerMetrics, WorkMetrics } from './interface/api.js';
 import type { FileMetrics } from './interface/files.js';
 import type { MemberTimes } from './member-times.js';

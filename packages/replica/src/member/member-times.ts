@@ -1,6 +1,6 @@
 /** Latency histograms of a running member. If etcd has the same metric, the histogram uses etcd's buckets. */
 
-import type { CommandKind, Work, WorkListener } from '../core/state/work-meter.js';
+import type { CommandKind, Work, WorkListener } from '@quorate/core';
 import { doubling, Histogram } from './histogram.js';
 import type { AppliedMetrics, MemberMetrics, WorkMetrics } from './interface/api.js';
 

@@ -4,16 +4,13 @@
  *   lock the directory -> repair it if necessary -> boot (find the identity, read the log) -> listen for other members -> run
  */
 
-import { nodePlatform } from '../adapters/system/platform.js';
-import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
-import { within } from '../adapters/system/timeouts.js';
-import { withPort } from '../adapters/tcp/listen.js';
-import type { Transport } from '../adapters/tcp/sockets.js';
-import { type Beginning, type Booted, boot } from '../core/boot/boot.js';
-import type { Booting } from '../core/boot/boot-steps.js';
+import { type Beginning, type Booted, type Booting, boot } from '@quorate/core';
+import { nodePlatform, systemCalendar, systemClock, systemRandom, within } from '@quorate/io/node';
+import { type Transport, withPort } from '@quorate/transport/tcp';
 import { ValidatingMember } from './arguments/member.js';
 import { type MemberSettings, memberSettings, type OpenOptions } from './arguments/options.js';
-import { backupReader } from './backup-reader.js';
+import { backupReader } from './backup/backup-reader.js';
+import type { StartBackup } from './backup/start-uploads.js';
 import { faultsTo } from './door.js';
 import { guardedTrace } from './guarded-trace.js';
 import { type BareMember, QuorateError } from './interface/api.js';
@@ -28,7 +25,6 @@ import { guardFromEtcd } from './start/etcd-guard.js';
 import { bootstrapList } from './start/join-result.js';
 import { OpenDirectory } from './start/open-directory.js';
 import { start } from './start/start.js';
-import type { StartBackup } from './upload/open.js';
 
 /**
  * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With `mayAttach`, the directory's
@@ -145,7 +141,7 @@ async function openIn(
 }
 
 async function backupStarter({ backup, trace }: MemberSettings, dir: string): Promise<StartBackup | undefined> {
-  return backup && (await (await import('./upload/open.js')).prepareBackup(backup, dir, trace !== undefined));
+  return backup && (await (await import('./backup/start-uploads.js')).prepareBackup(backup, dir, trace !== undefined));
 }
 
 function beginningOf({ join, cluster }: MemberSettings): Beginning {

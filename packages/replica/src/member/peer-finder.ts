@@ -5,13 +5,10 @@
  * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
  */
 import { messageOf } from '@quorate/api/common/errors';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { forget, later } from '../adapters/system/timers.js';
-import { askPeer } from '../adapters/tcp/query.js';
-import type { Transport } from '../adapters/tcp/sockets.js';
-import type { Driver } from '../core/driver.js';
-import { decodePeerView } from '../core/members/peer-view.js';
-import type { PeerAddress, Tracer } from '../seams/index.js';
+import { type Driver, decodePeerView } from '@quorate/core';
+import type { PeerAddress, Tracer } from '@quorate/io';
+import { forget, later, nodePlatform } from '@quorate/io/node';
+import { askPeer, type Transport } from '@quorate/transport/tcp';
 import { memberAddresses } from './arguments/cluster.js';
 import type { OpenOptions } from './arguments/options.js';
 

@@ -1,9 +1,8 @@
 /** The connections between members: plain or over TLS, with or without a join token. */
-import { JoinToken } from '../adapters/tcp/join-token.js';
-import { PeerSchemes } from '../adapters/tcp/peer-schemes.js';
-import { plainTransport, type Transport } from '../adapters/tcp/sockets.js';
-import type { TlsCredentials } from '../adapters/tls/credentials.js';
-import type { Tracer } from '../seams/index.js';
+
+import type { Tracer } from '@quorate/io';
+import type { TlsCredentials } from '@quorate/io/tls';
+import { JoinToken, PeerSchemes, plainTransport, type Transport } from '@quorate/transport/tcp';
 import { invalidArgument } from './arguments/kinds.js';
 import type { MemberSettings } from './arguments/options.js';
 
@@ -19,14 +18,13 @@ export async function peerTransport(settings: MemberSettings, trace: Tracer): Pr
   const token = joinTokenOf(settings, trace);
   if (options === undefined) return { transport: { ...plainTransport, token }, close: () => {} };
   // Imported lazily, because loading node:tls takes several milliseconds.
-  const [{ TlsTransport }, tls, { watchExpiry }] = await Promise.all([
-    import('../adapters/tls/peer-sockets.js'),
-    import('../adapters/tls/credentials.js'),
-    import('../adapters/tls/expiry.js'),
+  const [{ TlsTransport }, { TlsCredentials, watchExpiry }] = await Promise.all([
+    import('@quorate/transport/tls'),
+    import('@quorate/io/tls'),
   ]);
   let credentials: TlsCredentials;
   try {
-    credentials = await tls.TlsCredentials.load(options);
+    credentials = await TlsCredentials.load(options);
   } catch (error) {
     throw invalidArgument(`tls: ${(error as Error).message}`, error);
   }

@@ -9,10 +9,10 @@ import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import { messageOf } from '@quorate/api/common/errors';
+import type { StateMachine } from '@quorate/core';
 import { paddingAfter } from '@quorate/etcd-files/seal';
-import { operatingSystem } from '../adapters/system/operating-system.js';
-import type { StateMachine } from '../core/state/state-machine.js';
-import type { DirectoryIds } from '../wal/format/snapshot-header.js';
+import { operatingSystem } from '@quorate/io/node';
+import type { DirectoryIds } from '@quorate/wal';
 import { backupOf } from './door.js';
 
 export interface RescuedMember extends DirectoryIds {

@@ -1,14 +1,11 @@
 /**
  * Periodically measures the round-trip time to every other member, on both leaders and followers.
- * Each probe opens a new connection, sends one query (tcp/query.ts), and divides the elapsed time by the number of round trips involved.
+ * Each probe opens a new connection, sends one query (transport/src/tcp/query.ts), and divides the elapsed time by the number of round trips involved.
  */
 
-import { nodePlatform } from '../adapters/system/platform.js';
-import { systemClock } from '../adapters/system/system.js';
-import { forget, later } from '../adapters/system/timers.js';
-import { askPeer } from '../adapters/tcp/query.js';
-import type { Transport } from '../adapters/tcp/sockets.js';
-import type { PeerAddress } from '../seams/index.js';
+import type { PeerAddress } from '@quorate/io';
+import { forget, later, nodePlatform, systemClock } from '@quorate/io/node';
+import { askPeer, type Transport } from '@quorate/transport/tcp';
 import { doubling, Histogram } from './histogram.js';
 import type { HistogramSnapshot } from './interface/api.js';
 

@@ -1,19 +1,29 @@
 /** A running member. Wires the replica, network and data directory to the public API. */
 
-import { whileGrowing } from '../adapters/disk/growth.js';
-import { nodeLoop } from '../adapters/system/event-loop.js';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { systemCalendar, systemClock, systemRandom } from '../adapters/system/system.js';
-import { sleep, within } from '../adapters/system/timeouts.js';
-import { TcpNetwork } from '../adapters/tcp/network.js';
-import { parseAddress, type Transport } from '../adapters/tcp/sockets.js';
-import type { RecoveredState } from '../core/boot/recovery.js';
-import type { Driver, HaltReason } from '../core/driver.js';
-import { encodePeerView } from '../core/members/peer-view.js';
-import { peerChecks, wireDriver } from '../core/wire-driver.js';
-import { DiskError, type Network, type NetworkInput, type PeerAddress } from '../seams/index.js';
-import { VERSIONS } from '../wire/versions.js';
+import type { ContinuousBackup } from '@quorate/backup';
+import {
+  type Driver,
+  encodePeerView,
+  type HaltReason,
+  peerChecks,
+  type RecoveredState,
+  wireDriver,
+} from '@quorate/core';
+import { DiskError, type Network, type NetworkInput, type PeerAddress } from '@quorate/io';
+import {
+  nodeLoop,
+  nodePlatform,
+  sleep,
+  systemCalendar,
+  systemClock,
+  systemRandom,
+  whileGrowing,
+  within,
+} from '@quorate/io/node';
+import { parseAddress, TcpNetwork, type Transport } from '@quorate/transport/tcp';
+import { VERSIONS } from '@quorate/transport/wire';
 import type { MemberSettings } from './arguments/options.js';
+import type { StartBackup } from './backup/start-uploads.js';
 import { ReplicaDoor } from './door.js';
 import { type BareMember, type MemberMetrics, QuorateError } from './interface/api.js';
 import { haltError, openError, settler } from './interface/member-errors.js';
@@ -31,8 +41,6 @@ import { Reports } from './reports/reports.js';
 import { rescue } from './rescue.js';
 import { RoundTrips } from './round-trips.js';
 import type { OpenDirectory } from './start/open-directory.js';
-import type { ContinuousBackup } from './upload/continuous-backup.js';
-import type { StartBackup } from './upload/open.js';
 
 /** Minimum milliseconds that shutdown waits for a disk that hangs. */
 export const DISK_GRACE_MS = 2_000;

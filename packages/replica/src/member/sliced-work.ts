@@ -4,8 +4,7 @@
  * Each event loop iteration runs slices until its time budget is used up. Clients take turns, one slice at a time. If a client
  * has several tasks, those tasks take turns too.
  */
-import { systemClock } from '../adapters/system/system.js';
-import { soon } from '../adapters/system/timers.js';
+import { soon, systemClock } from '@quorate/io/node';
 
 /**
  * Bounds for the milliseconds that long-running tasks may use per event loop iteration. Within the bounds, the tasks get as much time as

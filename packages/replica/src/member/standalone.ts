@@ -1,19 +1,26 @@
 /** The store alone, without Raft, log or network, for debugging. All data is lost when it closes. */
 
+import {
+  COMMAND_BYTES_MAX,
+  commandTooLarge,
+  count,
+  Directory,
+  EXPIRED_AT_ONCE_MAX,
+  type LongListener,
+  loneCheck,
+  type ReplicaCounters,
+  type Result,
+  stopping,
+  success,
+  WATCH_SLICE,
+  zeroCounters,
+} from '@quorate/core';
+import { noTrace } from '@quorate/io';
+import { nextIteration, nodePlatform, systemClock } from '@quorate/io/node';
 import { EMPTY_CONFIG } from '@quorate/raft';
 import { type Applied, type Command, decodeCommand, type Response, Store, WatchHub } from '@quorate/store';
 import { withPeriodKeys } from '@quorate/store/write/limit-periods';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { systemClock } from '../adapters/system/system.js';
-import { nextIteration } from '../adapters/system/timers.js';
-import { loneCheck } from '../core/checks/checks.js';
-import { commandTooLarge, type Result, stopping, success } from '../core/common/failure.js';
-import { COMMAND_BYTES_MAX, EXPIRED_AT_ONCE_MAX, WATCH_SLICE } from '../core/common/limits.js';
-import { Directory } from '../core/members/directory.js';
-import type { LongListener } from '../core/requests/requests.js';
-import { count, type ReplicaCounters, zeroCounters } from '../core/state/counters.js';
-import { noTrace } from '../seams/index.js';
-import { VERSIONS } from '../wire/versions.js';
+import { VERSIONS } from '@quorate/transport/wire';
 import { checks } from './arguments/kinds.js';
 import { ValidatingMember } from './arguments/member.js';
 import { backupOf, faultsTo } from './door.js';

@@ -6,6 +6,17 @@
  */
 
 import {
+  type Behind,
+  type CommandWaiter,
+  failureToCatchUp,
+  type HistoryRoom,
+  type LongListener,
+  permissionDenied,
+  type Result,
+  type StateEncoder,
+} from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import {
   type AuthErrorCode,
   type Author,
   type Command,
@@ -21,13 +32,6 @@ import {
   SYSTEM,
   withAuthor,
 } from '@quorate/store';
-import { nodePlatform } from '../adapters/system/platform.js';
-import { failureToCatchUp, type Result } from '../core/common/failure.js';
-import type { HistoryRoom } from '../core/maintenance/history.js';
-import { permissionDenied } from '../core/requests/admin.js';
-import type { Behind } from '../core/requests/client-gate.js';
-import type { CommandWaiter, LongListener } from '../core/requests/requests.js';
-import type { StateEncoder } from '../core/state/framed-state.js';
 import type { LiveOptions } from './arguments/live-options.js';
 import { type MemberDoor, type PutWaiter, QuorateError, type StoreReader, type StoreRights } from './interface/api.js';
 import { ForwardingDoor } from './interface/forwarding-door.js';

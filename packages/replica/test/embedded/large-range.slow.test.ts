@@ -4,10 +4,10 @@ import { execFile } from 'node:child_process';
 import { test } from 'node:test';
 import { setImmediate as setImmediatePromise } from 'node:timers/promises';
 import { promisify } from 'node:util';
+import { nodePlatform } from '@quorate/io/node';
 import { putOf, rangeOf, Store } from '@quorate/store';
 import { longResultOf } from '../../src/embedded/long-results.js';
 import { openStandalone } from '../../src/index.js';
-import { nodePlatform } from '../../src/internal.js';
 
 /** Enough keys to split the read into at least ten time slices, even on a fast CPU. */
 const KEYS = 30_000;

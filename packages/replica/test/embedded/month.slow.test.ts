@@ -3,11 +3,11 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { setImmediate as nextIteration } from 'node:timers/promises';
 import { type Clock, STORE_CLOSED, Store } from '@quorate/api';
+import { type Settings, VirtualCluster, type VirtualMember } from '@quorate/core/virtual-cluster';
 import { openShop, type Shop, type ShopOptions } from '@quorate/testkit/common/shop';
 import { MemberBackend } from '../../src/embedded/backend.js';
 import { ReplicaDoor } from '../../src/member/door.js';
 import { ownerDoor } from '../../src/member/owner-door.js';
-import { type Settings, VirtualCluster, type VirtualMember } from '../core/virtual-cluster.js';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { op } from '@quorate/api';
+import { nodePlatform } from '@quorate/io/node';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
-import { nodePlatform } from '../../src/adapters/system/platform.js';
 import { type MemberStore, open, openStandalone } from '../../src/embedded/member-store.js';
 
 const rootPassword = 'a good password';

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Numbering, op } from '@quorate/api';
 import { withFallback } from '@quorate/api/common/fallback';
+import { outcomeUnknown } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';
-import { outcomeUnknown } from '../../src/core/common/failure.js';
 import { type MemberStore, open } from '../../src/embedded/member-store.js';
 import { type LongWaiter, UserDoor } from '../../src/member/user-door.js';
 

@@ -4,6 +4,7 @@ import { mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, test } from 'node:test';
+import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import {
@@ -23,7 +24,6 @@ import {
   type WatchOptions,
   type WatchSink,
 } from '../../src/index.js';
-import { nodePlatform } from '../../src/internal.js';
 
 const INVALID = { name: 'QuorateError', code: 'invalid-argument', outcome: 'invalid' };
 const folders: string[] = [];

@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, TXN_OPERATIONS_MAX } from '@quorate/store';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import {
@@ -16,7 +17,6 @@ import {
   type StoreResponse,
   type WatchEvent,
 } from '../../src/index.js';
-import { nodePlatform } from '../../src/internal.js';
 
 const folders: string[] = [];
 

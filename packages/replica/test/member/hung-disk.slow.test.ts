@@ -10,8 +10,8 @@ import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, afterEach, describe, it, mock } from 'node:test';
+import { DiskWatch } from '@quorate/io/node';
 import { waitUntil } from '@quorate/testkit';
-import { DiskWatch } from '../../src/adapters/disk/disk-watch.js';
 import { open } from '../../src/index.js';
 
 const TIMEOUT_MS = 300;

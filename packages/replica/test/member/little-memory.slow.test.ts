@@ -113,7 +113,7 @@ const TRANSACTIONS = 110_000;
  * stay in memory, as on a follower that installs a snapshot.
  */
 const LOADER = `
-  import { nodePlatform } from ${urlOf('adapters/system/platform')};
+  import { nodePlatform } from ${JSON.stringify(import.meta.resolve('@quorate/io/node'))};
   import { putOf, Store } from ${JSON.stringify(import.meta.resolve('@quorate/store'))};
   const store = new Store(nodePlatform);
   for (let n = 0; n < ${TRANSACTIONS}; n++) {

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
+import { Directory, encodeMembers, removalContext } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
-import { Directory, encodeMembers, removalContext } from '../../src/core/members/directory.js';
 import { type Member, type OpenOptions, open, restore } from '../../src/index.js';
 
 const NAMES = ['a', 'b', 'c'] as const;

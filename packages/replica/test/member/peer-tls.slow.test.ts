@@ -7,12 +7,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, test } from 'node:test';
 import { type ConnectionOptions, connect as connectSecurely } from 'node:tls';
+import { TlsCredentials } from '@quorate/io/tls';
 import { STEADY_ELECTION_MS, TestCa, waitUntil } from '@quorate/testkit';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { type Member, type OpenOptions, open, type TlsOptions } from '../../src/index.js';
 import type { MemberSettings } from '../../src/member/arguments/options.js';
 import { peerTransport } from '../../src/member/peer-transport.js';
-import { TlsCredentials } from '../../src/tls.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-peer-tls-'));
 const opened: Member[] = [];

@@ -9,13 +9,12 @@ import { dirname, join } from 'node:path';
 import { test } from 'node:test';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { gunzipSync } from 'node:zlib';
+import { FileDisk, nodePlatform } from '@quorate/io/node';
 import type { Store } from '@quorate/store';
 import { waitUntil } from '@quorate/testkit';
-import { FileDisk } from '../../src/adapters/disk/file-disk.js';
-import { nodePlatform } from '../../src/adapters/system/platform.js';
+import { VERSIONS } from '@quorate/transport/wire';
+import { recoverWal } from '@quorate/wal';
 import { directDoor, type Member, open } from '../../src/index.js';
-import { recoverWal } from '../../src/wal/wal.js';
-import { VERSIONS } from '../../src/wire/versions.js';
 
 // Tests run from dist, but the fixtures are in the source directory.
 const FIXTURES = new URL('../../../test/fixtures/', import.meta.url);

@@ -1,10 +1,10 @@
 /** Tests what a member remembers and measures for its reports. The server's tests of the web page cover their exchange. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { type Clock, noTrace } from '@quorate/io';
 import { EVENTS_MAX, Journal, LEADERSHIPS_MAX } from '../../src/member/reports/journal.js';
 import { decodeReport, decodeReportRequest } from '../../src/member/reports/report.js';
 import { RequestTimes } from '../../src/member/reports/request-times.js';
-import { type Clock, noTrace } from '../../src/seams/index.js';
 
 function clockAt(time: { ms: number }): Clock {
   return { nowMs: () => time.ms };

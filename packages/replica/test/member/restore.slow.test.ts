@@ -6,12 +6,11 @@ import { chownSync, cpSync, existsSync, mkdtempSync, readdirSync, rmSync, statSy
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { RestoredDirectory } from '@quorate/core';
+import { type DiskDone, DiskError, HeldDirectory } from '@quorate/io';
 import type { Store } from '@quorate/store';
 import { freePorts } from '@quorate/testkit';
-import { RestoredDirectory } from '../../src/core/boot/restored-directory.js';
-import { HeldDirectory } from '../../src/core/ownership/ownership.js';
 import { directDoor, inspectSnapshot, type Member, open, openStandalone, restore } from '../../src/index.js';
-import { type DiskDone, DiskError } from '../../src/seams/index.js';
 
 const folders: string[] = [];
 const QUICK = { heartbeatMs: 20, electionMs: 1_000 };

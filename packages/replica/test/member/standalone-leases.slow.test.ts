@@ -1,8 +1,8 @@
 /** Tests that a standalone in-memory store revokes all expired leases, even if very many expire at once. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { systemClock } from '@quorate/io/node';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { systemClock } from '../../src/adapters/system/system.js';
 import { Standalone } from '../../src/member/standalone.js';
 
 const LEASES = 1_000;

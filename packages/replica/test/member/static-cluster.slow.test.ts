@@ -8,12 +8,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
+import { encodePeerView, type FirstVoter } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
-import { nodePlatform } from '../../src/adapters/system/platform.js';
-import { QueryListener } from '../../src/adapters/tcp/query.js';
-import type { FirstVoter } from '../../src/core/members/directory.js';
-import { encodePeerView } from '../../src/core/members/peer-view.js';
+import { QueryListener } from '@quorate/transport/tcp';
+import { SECTOR_MARKER } from '@quorate/wal';
 import {
   type Member,
   type MemberStore,
@@ -23,7 +23,6 @@ import {
   type StaticMember,
   staticIds,
 } from '../../src/index.js';
-import { SECTOR_MARKER } from '../../src/wal/format/sectors.js';
 
 const root = mkdtempSync(path.join(tmpdir(), 'quorate-static-'));
 after(() => rmSync(root, { recursive: true, force: true }));

@@ -5,8 +5,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { test } from 'node:test';
 import { waitUntil } from '@quorate/testkit/common/waiting';
+import { VERSIONS } from '@quorate/transport/wire';
 import { open } from '../../src/index.js';
-import { VERSIONS } from '../../src/wire/versions.js';
 
 test('a cluster does not pass the version that one of its members allows', async () => {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-version-'));

@@ -5,8 +5,9 @@
  *
  * The handlers reach the member through the caller's UserDoor, which judges each operation on the store.
  */
+
+import type { ClientGate, Purpose } from '@quorate/core';
 import type { Caller, Result, ServedDoor, UserDoor } from '@quorate/replica';
-import type { ClientGate, Purpose } from '@quorate/replica/serving';
 import type { AuthErrorCode } from '@quorate/store';
 import type { Audit } from './audit.js';
 import type { Callers, Checked, Requester } from './callers.js';

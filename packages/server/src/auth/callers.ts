@@ -3,9 +3,10 @@
  *
  * Clients send user names as UTF-8. The store keeps them as latin1 strings, one character per byte.
  */
+
+import { ClientGate, type ClientGateOptions } from '@quorate/core';
+import { hashPassword } from '@quorate/io/passwords';
 import type { Caller, ServedDoor, StoreRights } from '@quorate/replica';
-import { hashPassword } from '@quorate/replica/machine';
-import { ClientGate, type ClientGateOptions } from '@quorate/replica/serving';
 import { NO_AUTH } from '@quorate/store';
 import { Jwt, type JwtOptions } from './jwt.js';
 import { PasswordChecks, type PasswordVerdict, type RefusedLogin } from './password-checks.js';

@@ -9,7 +9,7 @@
  */
 import { createHmac, randomBytes } from 'node:crypto';
 import { setTimeout as delay } from 'node:timers/promises';
-import { isPassword, PasswordsBusyError } from '@quorate/replica/machine';
+import { isPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthState } from '@quorate/store';
 import { FailedLogins } from './failed-logins.js';
 import { TokenMap } from './token-map.js';

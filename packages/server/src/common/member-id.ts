@@ -1,6 +1,7 @@
 /** Formats and looks up member ids. */
+
+import { memberIdText } from '@quorate/core';
 import type { MemberInfo } from '@quorate/replica';
-import { memberIdText } from '@quorate/replica/serving';
 
 export { memberIdText };
 

@@ -1,6 +1,7 @@
 /** Finds the revision of a time, for the HTTP API and the web page. */
+
+import { AHEAD_MS_MAX } from '@quorate/core';
 import type { MemberStatus } from '@quorate/replica';
-import { AHEAD_MS_MAX } from '@quorate/replica/serving';
 import type { Dates } from '@quorate/store/write/revision-dates';
 
 export { AHEAD_MS_MAX };

@@ -4,8 +4,9 @@
  * The entry never comes from the request's body, which a second parser might read differently. It has the arguments with which the
  * handler called the member.
  */
+
+import { RareReports } from '@quorate/io/node';
 import type { Cluster, Kv } from '@quorate/replica';
-import { RareReports } from '@quorate/replica/machine';
 import type { Audit } from '../auth/audit.js';
 import { aboutOf, brieflyAbout, fieldsOf, TEXT_MAX } from '../auth/audit-about.js';
 import { auditTrail, whoOf } from '../auth/audit-trail.js';

@@ -1,7 +1,7 @@
 /** Presents the requests of the HTTP API to admit(). docs/operating/users.md lists the permissions. */
 import { setTimeout as delay } from 'node:timers/promises';
+import { PasswordsBusyError } from '@quorate/io/passwords';
 import type { ServedDoor, UserDoor } from '@quorate/replica';
-import { PasswordsBusyError } from '@quorate/replica/machine';
 import type { AuthErrorCode } from '@quorate/store';
 import {
   type AdmissionRefusal,

@@ -4,7 +4,7 @@ import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
 import { messageOf } from '@quorate/api/common/errors';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
-import { asciiHost } from '@quorate/replica/machine';
+import { asciiHost } from '@quorate/transport/tcp';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';
 import onDemand from '../common/on-demand.cjs';
 import { formatAddress, parseAddress } from '../config/address.js';

@@ -5,7 +5,7 @@
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { HttpHandler } from '@quorate/grpc';
-import type { TlsAcceptor } from '@quorate/replica/tls';
+import type { TlsAcceptor } from '@quorate/io/tls';
 import onDemand from '../common/on-demand.cjs';
 import { unreadBodyBytesMax } from './claims.js';
 import { detectProtocol } from './first-bytes.js';

@@ -1,6 +1,6 @@
 /** The remote end of a connection: its address and TLS identity. */
 import type { Socket } from 'node:net';
-import type { Certified } from '@quorate/replica/tls';
+import type { Certified } from '@quorate/io/tls';
 
 const NOBODY: Certified = { name: undefined, isMember: false };
 const certified = new WeakMap<Socket, Certified>();

@@ -4,9 +4,9 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
+import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/io/tls';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
-import { listenAtHost } from '@quorate/replica/machine';
-import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/replica/tls';
+import { listenAtHost } from '@quorate/transport/tcp';
 import { Budget } from '../budget/budget.js';
 import { type Address, formatAddress, parseAddress } from '../config/address.js';
 import { HttpClaims } from './claims.js';

@@ -3,7 +3,7 @@
  * a small worker thread writes the line. The worker runs only while such writes are frequent, and so never on a slow disk.
  */
 import { Worker } from 'node:worker_threads';
-import { observeBlockingWrites } from '@quorate/replica/machine';
+import { observeBlockingWrites } from '@quorate/io/node';
 
 /** Stands for the duration in the prepared line. */
 export const DURATION_MARK = 987_654_321_012;

@@ -1,5 +1,5 @@
 /** Metrics of the certificates in use, by port. */
-import type { TlsCredentials } from '@quorate/replica/tls';
+import type { TlsCredentials } from '@quorate/io/tls';
 import type { Labels, MetricRow, Sample } from './scraped.js';
 
 export interface Certificates {

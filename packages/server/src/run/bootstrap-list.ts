@@ -5,8 +5,8 @@
  */
 import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { type Cofounder, foundersToken } from '@quorate/core';
 import { type StaticCluster, staticIds } from '@quorate/replica';
-import { type Cofounder, foundersToken } from '@quorate/replica/starting';
 
 export const FOUNDERS_FILE = 'founders.json';
 

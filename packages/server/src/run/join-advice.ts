@@ -1,6 +1,7 @@
 /** Explains why a new member finds no cluster. The most specific evidence comes first. */
+
+import type { Finding } from '@quorate/core';
 import type { JoinRequest } from '@quorate/replica';
-import type { Finding } from '@quorate/replica/starting';
 import { isLoopback, parseAddress } from '../config/address.js';
 
 interface JoinSettings {

@@ -7,7 +7,6 @@
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { backoffMs, jittered } from '@quorate/api/common/backoff';
-import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import {
   type BackupAnswer,
   type BootstrapPlan,
@@ -16,7 +15,8 @@ import {
   mayBootstrap,
   mustWithdraw,
   remembered,
-} from '@quorate/replica/starting';
+} from '@quorate/core';
+import type { JoinRequest, JoinResult, NewCluster } from '@quorate/replica';
 import { JOIN_TOKEN_HEADER } from '../http-api/admission.js';
 import { type ClientRequest, RequestFailure, send } from '../http-api/client.js';
 import { statusAt } from '../http-api/member-status.js';

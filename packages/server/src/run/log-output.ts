@@ -7,7 +7,7 @@
  */
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
 import { isatty } from 'node:tty';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 
 /** Maximum bytes of buffered lines. */
 export const WAITING_BYTES_MAX: number = 1024 * 1024;

@@ -1,5 +1,5 @@
 /** Loads a server's certificates at startup, and logs reloads, expiry warnings and TLS errors. */
-import { refuseTilde } from '@quorate/replica/machine';
+import { refuseTilde } from '@quorate/io/node';
 import type { Audit } from '../auth/audit.js';
 import { isUnspecified, parseAddress } from '../config/address.js';
 import { type Config, settings } from '../config/settings.js';

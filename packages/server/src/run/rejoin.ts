@@ -9,8 +9,8 @@
  */
 import { copyFileSync, existsSync, mkdirSync, readdirSync, realpathSync, renameSync, rmdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/replica/formats';
-import { MEMBER_DATA } from '@quorate/replica/starting';
+import { MEMBER_DATA } from '@quorate/core';
+import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
 import { FOUNDERS_FILE } from './bootstrap-list.js';
 import type { Log } from './log.js';
 import { syncDirectory } from './sync-directory.js';

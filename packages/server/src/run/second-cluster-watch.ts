@@ -2,9 +2,10 @@
  * Looks for a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
  * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
  */
+
+import { type SecondCluster, secondCluster } from '@quorate/core';
+import type { TraceEventName } from '@quorate/io';
 import type { Member, ServedDoor } from '@quorate/replica';
-import type { TraceEventName } from '@quorate/replica/machine';
-import { type SecondCluster, secondCluster } from '@quorate/replica/starting';
 import type { HealthChecks } from '../http-api/health.js';
 import type { MemberAccess } from '../http-api/member-status.js';
 import { GivingWay } from './giving-way.js';

@@ -1,7 +1,7 @@
 /** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
 import { setTimeout as delay } from 'node:timers/promises';
+import type { ClientGate } from '@quorate/core';
 import type { Member } from '@quorate/replica';
-import type { ClientGate } from '@quorate/replica/serving';
 import { declareRoot } from '@quorate/replica/starting';
 import { errorFields } from '../common/error-fields.js';
 import { isLoopback } from '../config/address.js';

@@ -1,6 +1,6 @@
 /** Makes the creation, renaming and deletion of a directory's files durable. */
 import { closeSync, fsyncSync, openSync } from 'node:fs';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 
 export function syncDirectory(dir: string): void {
   // Windows cannot open a directory.

@@ -2,7 +2,7 @@
  * Writes a member's trace events to the log. Most events are logged at the debug level. Events that matter to operators get a higher
  * level. Examples are leader changes, membership changes and refusals.
  */
-import type { TraceEventName } from '@quorate/replica/machine';
+import type { TraceEventName } from '@quorate/io';
 import type { Log } from './log.js';
 
 /** Receives a member's trace events. Has the same shape as the Trace type of @quorate/replica. */

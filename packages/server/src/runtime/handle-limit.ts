@@ -1,6 +1,6 @@
 /** Keeps connections from using up all file descriptors, because a member that cannot open a new log file has to stop. */
 import { readFileSync } from 'node:fs';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 
 /** File descriptors reserved for the log, snapshots, peers and the runtime. This is several times what they need. */
 const KEPT_HANDLES = 256;

@@ -2,7 +2,8 @@
 import { X509Certificate } from 'node:crypto';
 import { mkdir, readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { makeCertificate, type TlsOptions } from '@quorate/replica/tls';
+import type { TlsOptions } from '@quorate/io';
+import { makeCertificate } from '@quorate/io/tls';
 
 /**
  * Reuses the self-signed certificate in `folder`, or creates one if it is missing or expired. The files are stored where etcd would store

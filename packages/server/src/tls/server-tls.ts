@@ -1,6 +1,7 @@
 /** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
 import path from 'node:path';
 import { anchorOf } from '@quorate/api/node/tls-files';
+import type { TlsOptions } from '@quorate/io';
 import {
   authoritiesOf,
   type Expiry,
@@ -9,9 +10,8 @@ import {
   type TlsAcceptorOptions,
   TlsCredentials,
   type TlsListener,
-  type TlsOptions,
   watchExpiry,
-} from '@quorate/replica/tls';
+} from '@quorate/io/tls';
 import type { HttpTlsOptions, Interface } from '../listen/server.js';
 import { type CallSecurity, secureCalls } from './call-security.js';
 import { type ClientPort, type TlsPlan, USERS_CA } from './plan.js';

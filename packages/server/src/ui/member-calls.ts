@@ -5,8 +5,9 @@
  */
 
 import type { IncomingMessage } from 'node:http';
+import { type ClientGate, inDoubt } from '@quorate/core';
 import { directDoor, type Member, type ServedDoor, type UserDoor } from '@quorate/replica';
-import { type ClientGate, inDoubt, storeError, toError } from '@quorate/replica/serving';
+import { storeError, toError } from '@quorate/replica/serving';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { admit, type ServerGuards } from '../auth/admit.js';
 import { auditTrail } from '../auth/audit-trail.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
-import { PasswordsBusyError } from '@quorate/replica/internal';
+import { PasswordsBusyError } from '@quorate/io/passwords';
 import { NO_AUTH } from '@quorate/store';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { Callers, NO_RIGHTS } from '../../src/auth/callers.js';

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { createHook } from 'node:async_hooks';
 import { test } from 'node:test';
-import { hashPassword, isPassword, PasswordsBusyError } from '@quorate/replica/internal';
+import { hashPassword, isPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import { CHEAP_HASH, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import { CALLER_DEFAULTS, Callers, NO_RIGHTS } from '../../src/auth/callers.js';
 

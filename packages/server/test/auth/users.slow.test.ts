@@ -5,8 +5,8 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:f
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, test } from 'node:test';
+import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/internal';
 import { Store, SYSTEM } from '@quorate/store';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';

@@ -7,8 +7,8 @@ import { connect as connectSecurely } from 'node:tls';
 import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { Client } from '@quorate/client';
+import { TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { SERVICES } from '@quorate/proto';
-import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
 import { TestCa } from '@quorate/testkit';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
 import {

@@ -1,8 +1,8 @@
 /** Tests the settings of continuous backup, and how the backup's status is shown. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { UPLOAD_LIMITS } from '@quorate/backup';
 import type { BackupStatus } from '@quorate/replica';
-import { UPLOAD_LIMITS } from '@quorate/replica/backups';
 import { memberSettings } from '@quorate/replica/starting';
 import { backupProblems, backupSummary } from '../../src/common/backup-problems.js';
 import { type ConfigResult, parseConfig } from '../../src/config/parse.js';

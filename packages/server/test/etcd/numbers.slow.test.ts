@@ -1,9 +1,9 @@
 /** Tests requests with integers too large for a JavaScript number to hold exactly. etcd treats them like any other integer. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { nodePlatform } from '@quorate/io/node';
 import { type MessageInit, type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/internal';
 import { decodeCommand, encodeCommand } from '@quorate/store';
 import {
   bytes,

@@ -94,7 +94,7 @@ test('a main thread that a disk blocks is logged by another thread, which runs o
   const line = `${JSON.stringify({ time: new Date(0), milliseconds: DURATION_MARK })}\n`;
   const program = `
     const { logBlockedThread } = await import(${JSON.stringify(new URL('../../src/live/blocked-thread.js', import.meta.url))});
-    const { beginBlockingWrite, endBlockingWrite, FREQUENT_WRITES } = await import(${JSON.stringify(import.meta.resolve('@quorate/replica/machine'))});
+    const { beginBlockingWrite, endBlockingWrite, FREQUENT_WRITES } = await import(${JSON.stringify(import.meta.resolve('@quorate/io/node'))});
     logBlockedThread(100, ${JSON.stringify(line)}, console.error);
     const { equal } = await import('node:assert');
     const { once } = await import('node:events');

@@ -6,7 +6,7 @@ import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
 import { type TestContext, test } from 'node:test';
 import { connect as connectSecurely, type TLSSocket } from 'node:tls';
-import { TlsAcceptor, TlsCredentials } from '@quorate/replica/tls';
+import { TlsAcceptor, TlsCredentials } from '@quorate/io/tls';
 import { TestCa } from '@quorate/testkit';
 import { base64, postJson, type RunningEtcd, runEtcd, turns, until } from '@quorate/testkit/servers/server';
 

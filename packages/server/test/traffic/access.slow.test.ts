@@ -1,8 +1,8 @@
 /** Tests when a member refuses to show or to measure the load. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { failure } from '@quorate/core';
 import { directDoor, type Member, openStandalone, type ServedDoor } from '@quorate/replica';
-import { failure } from '@quorate/replica/serving';
 import { PageClient } from '@quorate/testkit/servers/page-calls';
 import { doorWith } from '@quorate/testkit/servers/server';
 import { parseConfig } from '../../src/config/parse.js';

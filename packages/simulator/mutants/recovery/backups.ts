@@ -1,5 +1,5 @@
 /** Mutants that make a backup lose moments, or give wrong ones, while an operator makes mistakes. */
-import { inArchive, inReplica, type Mutant, replicaTest } from '../mutant.js';
+import { backupTest, inBackup, type Mutant } from '../mutant.js';
 
 const found = {
   bug: 'own',
@@ -14,7 +14,7 @@ export const backups: readonly Mutant[] = [
     name: 'prunes-inside-the-window',
     planted: 'prune: a replaced timeline is deleted although retention still covers its moments',
     edits: [
-      inArchive(
+      inBackup(
         'retention',
         'const ids = replacedBefore(catalog, startMs);',
         'const ids = replacedBefore(catalog, nowMs);',
@@ -25,24 +25,24 @@ export const backups: readonly Mutant[] = [
     ...found,
     name: 'old-copy-supersedes-backup',
     planted: 'restore: the timeline of an old copy of the disks replaces its parent, although nobody has chosen it',
-    edits: [inArchive('read/lineage', 'parent.notes.unchosen.includes(child.id)', 'false')],
+    edits: [inBackup('read/lineage', 'parent.notes.unchosen.includes(child.id)', 'false')],
   },
   {
     bug: 'own',
     kind: 'liveness',
     name: 'locked-bucket-stops-uploads',
     planted: 'upload: a refused repetition fails although the bucket has the same bytes',
-    test: replicaTest('member/upload/refusing-buckets.slow'),
+    test: backupTest('upload/refusing-buckets.slow'),
     outOfReach: 'these runs have no bucket',
-    edits: [inArchive('format/archive', 'Buffer.compare(stored, bytes) !== 0', 'true')],
+    edits: [inBackup('format/archive', 'Buffer.compare(stored, bytes) !== 0', 'true')],
   },
   {
     bug: 'own',
     kind: 'liveness',
     name: 'retention-waits-for-space',
     planted: 'retention: a new leader deletes nothing until a full bucket has taken its note',
-    test: replicaTest('member/upload/refusing-buckets.slow'),
+    test: backupTest('upload/refusing-buckets.slow'),
     outOfReach: 'a simulated bucket gets room again by itself',
-    edits: [inReplica('member/upload/uploader', 'state.retention.poll();', '')],
+    edits: [inBackup('upload/uploader', 'state.retention.poll();', '')],
   },
 ];

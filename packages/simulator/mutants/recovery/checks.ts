@@ -1,5 +1,5 @@
 /** Mutants that let a damaged member win a comparison, or spread its state. */
-import { inReplica, type Mutant, replicaTest } from '../mutant.js';
+import { coreTest, inCore, type Mutant } from '../mutant.js';
 
 const found = {
   bug: 'own',
@@ -13,20 +13,20 @@ export const checks: readonly Mutant[] = [
     ...found,
     name: 'a-copy-is-a-witness',
     planted: "checks: a member that got the leader's snapshot counts as a second witness for the leader's state",
-    edits: [inReplica('core/checks/witnesses', '[id, ...origin.sources]', '[id]')],
+    edits: [inCore('checks/witnesses', '[id, ...origin.sources]', '[id]')],
   },
   {
     ...found,
     name: 'a-snapshot-replaces-unseen',
     planted: 'checks: a member does not keep the state that a snapshot contradicts',
-    edits: [inReplica('core/snapshots/snapshots', 'const reason = slice.value;', 'const reason = undefined;')],
+    edits: [inCore('snapshots/snapshots', 'const reason = slice.value;', 'const reason = undefined;')],
   },
   {
     ...found,
     name: 'snapshots-leave-unchecked',
     planted: 'checks: the leader sends its snapshot without being compared first',
-    edits: [inReplica('core/checks/copy-gate', 'return !isHeld;', 'return true;')],
-    test: replicaTest('core/checks/copies.slow'),
+    edits: [inCore('checks/copy-gate', 'return !isHeld;', 'return true;')],
+    test: coreTest('checks/copies.slow'),
     outOfReach: 'no state is damaged in these runs',
   },
 ];

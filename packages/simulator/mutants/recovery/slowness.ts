@@ -1,11 +1,11 @@
 /** Mutants that take a slow disk or link for a dead one, or a dead one for a slow one. */
-import { type Edit, inRaft, inReplica, type Mutant, raftTest, replicaTest } from '../mutant.js';
+import { coreTest, type Edit, inCore, inRaft, inTransport, type Mutant, raftTest, transportTest } from '../mutant.js';
 
 const IN_CORE = raftTest('slow-disks');
-const IN_TRANSFER = replicaTest('core/snapshots/snapshot-transfer');
+const IN_TRANSFER = coreTest('snapshots/snapshot-transfer');
 const IN_SLOW_RUN = 'packages/simulator/dist/test/slow-run.slow.test.js';
-const SENDER = 'core/snapshots/snapshot-sender';
-const RECEIVER = 'core/snapshots/snapshot-receiver';
+const SENDER = 'snapshots/snapshot-sender';
+const RECEIVER = 'snapshots/snapshot-receiver';
 
 function slow(name: string, planted: string, test: string, edit: Edit): Mutant {
   const outOfReach = 'its ordinary runs demand progress only after the faults have ended';
@@ -119,36 +119,36 @@ export const slowness: readonly Mutant[] = [
     'silence-repeats-chunks',
     'snapshot sender: chunks are repeated before a marker has come back',
     IN_SLOW_RUN,
-    inReplica(SENDER, ' && oldest.nextMarker <= returnedMarker', ''),
+    inCore(SENDER, ' && oldest.nextMarker <= returnedMarker', ''),
   ),
   slow(
     'lost-chunks-stay-lost',
     'snapshot sender: no chunk is ever repeated',
     IN_TRANSFER,
-    inReplica(SENDER, 'oldest.nextMarker <= returnedMarker', 'false'),
+    inCore(SENDER, 'oldest.nextMarker <= returnedMarker', 'false'),
   ),
   slow(
     'slow-transfer-given-up',
     'snapshot sender: a transfer times out although its follower responds to heartbeats',
     IN_TRANSFER,
-    inReplica(SENDER, ' && !this.#options.isActive(to)', ''),
+    inCore(SENDER, ' && !this.#options.isActive(to)', ''),
   ),
   slow(
     'marker-overtakes-write',
     'snapshot receiver: a marker comes back before earlier chunks are acknowledged',
     IN_TRANSFER,
-    inReplica(RECEIVER, '!isWriting && ', ''),
+    inCore(RECEIVER, '!isWriting && ', ''),
   ),
   slow(
     'rejected-while-installing',
     'snapshot receiver: a complete transfer is rejected while its installation is synced',
     IN_TRANSFER,
-    inReplica(RECEIVER, 'transferId, whole.status, 0', "transferId, this.#finishing ? 'receiving' : 'rejected', 0"),
+    inCore(RECEIVER, 'transferId, whole.status, 0', "transferId, this.#finishing ? 'receiving' : 'rejected', 0"),
   ),
   slow(
     'backlog-follows-gap',
     'link: queued entries are still sent after their connection was lost',
-    replicaTest('adapters/tcp/network.slow'),
-    inReplica('adapters/tcp/link', "this.#options.channel !== 'control'", 'false'),
+    transportTest('tcp/network.slow'),
+    inTransport('tcp/link', "this.#options.channel !== 'control'", 'false'),
   ),
 ];

@@ -1,9 +1,9 @@
 /** Mutants that break the election after a sign that the leader's process is gone. */
-import { type Edit, inRaft, inReplica, type Mutant, raftTest, replicaTest } from '../mutant.js';
+import { coreTest, type Edit, inCore, inRaft, inTransport, type Mutant, raftTest, transportTest } from '../mutant.js';
 
 const IN_CORE = raftTest('suspicion');
-const IN_MEMBER = replicaTest('core/timing/leader-gone.slow');
-const IN_NETWORK = replicaTest('adapters/tcp/gone.slow');
+const IN_MEMBER = coreTest('timing/leader-gone.slow');
+const IN_NETWORK = transportTest('tcp/gone.slow');
 
 /** A mutant whose only harm is an election that comes later, needlessly or to another member. */
 function untimely(name: string, planted: string, test: string, edit: Edit): Mutant {
@@ -83,7 +83,7 @@ export const suspicion: readonly Mutant[] = [
     'low-priority-asks-first',
     'suspicion: a member with a low priority asks at once',
     IN_MEMBER,
-    inReplica('core/timing/leader-gone', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
+    inCore('timing/leader-gone', '? heartbeatTicks + 1 : 0', '? 0 : 0'),
   ),
   untimely(
     'suspects-while-idle',
@@ -95,18 +95,18 @@ export const suspicion: readonly Mutant[] = [
     'parked-writes-fail-early',
     'replica: the wait of requests for a leader begins with the early election',
     IN_MEMBER,
-    inReplica('core/timing/leaderless', 'this.#postponedTicks = ticks;', ''),
+    inCore('timing/leaderless', 'this.#postponedTicks = ticks;', ''),
   ),
   untimely(
     'timeout-is-a-sign',
     'link: a redial that times out counts as refused',
     IN_NETWORK,
-    inReplica('adapters/tcp/link', "time';\n            isVacant = false;", "time';"),
+    inTransport('tcp/link', "time';\n            isVacant = false;", "time';"),
   ),
   untimely(
     'gone-while-connected',
     'network: a peer counts as gone while its own connections are open',
     IN_NETWORK,
-    inReplica('adapters/tcp/network', "channel === 'control' && !this.#hearsFrom(id)", "channel === 'control'"),
+    inTransport('tcp/network', "channel === 'control' && !this.#hearsFrom(id)", "channel === 'control'"),
   ),
 ];

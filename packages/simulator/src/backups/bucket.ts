@@ -2,7 +2,7 @@
  * A bucket in virtual time. During the storm it delays requests, fails them, loses their responses, and is sometimes down or full for a
  * while. In some runs it refuses every overwrite, also after the storm.
  */
-import { BucketError, MemoryBucket } from '@quorate/archive';
+import { BucketError, MemoryBucket } from '@quorate/backup';
 import type { Stream } from '../world/random.js';
 import type { World } from '../world/world.js';
 

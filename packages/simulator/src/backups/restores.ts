@@ -7,9 +7,8 @@
  * - the log has a hole that no leader has reported as a gap.
  */
 import { createHash } from 'node:crypto';
-import { type Archive, ArchiveError, type Catalog, type Full, readCatalog } from '@quorate/archive';
-import { rebuild } from '@quorate/replica/backups';
-import type { StateMachine } from '@quorate/replica/internal';
+import { type Archive, ArchiveError, type Catalog, type Full, readCatalog, rebuild } from '@quorate/backup';
+import type { StateMachine } from '@quorate/core';
 import { rangeOf } from '@quorate/store';
 import { type ModelValue, showKeyValue, shown } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../checks/oracle.js';

@@ -2,9 +2,8 @@
  * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults, and clients of the whole
  * store. At random moments of the storm, and once after it, the bucket is restored as if all members had been lost (restores.ts).
  */
-import { Archive, BackupKey, MemoryBucket } from '@quorate/archive';
-import { ContinuousBackup, type UploadLimits } from '@quorate/replica/backups';
-import type { EventLoop } from '@quorate/replica/internal';
+import { Archive, BackupKey, ContinuousBackup, MemoryBucket, type UploadLimits } from '@quorate/backup';
+import type { EventLoop } from '@quorate/io';
 import { Violation } from '../checks/violation.js';
 import { runWithGuests } from '../recipes/run.js';
 import type { Guests } from '../swarm/clients/guests.js';

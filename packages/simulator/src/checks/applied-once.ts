@@ -6,8 +6,9 @@
  * the model does not follow, such as the size of its sessions. So a witness, a real state machine that never restarts, applies the log too.
  * The model takes nothing from the witness but its refusals, and every member must agree with the model (oracle.ts).
  */
+
+import { StateMachine } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
-import { StateMachine } from '@quorate/replica/internal';
 import type { Command, Platform, Response, Ticket } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import { describe, type Question, tell } from './questions.js';

@@ -15,8 +15,9 @@
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
  *   at most once        no client write without a ticket is committed at two indexes
  */
+
+import type { Replica } from '@quorate/core';
 import type { MemberId, Message, Raft, VoteResponseMessage } from '@quorate/raft';
-import type { Replica } from '@quorate/replica/internal';
 import { require, violated } from './violation.js';
 
 /** The checker's view of each member's durable entries and term. */

@@ -14,6 +14,8 @@
  *
  * claims.ts checks each member's view of itself and of its peers.
  */
+
+import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/core';
 import {
   type ConfigState,
   checkState,
@@ -25,7 +27,6 @@ import {
   type RaftSnapshot,
   snapshotState,
 } from '@quorate/raft';
-import { containsCommand, type RecoveredState, type Replica, type StateMachine } from '@quorate/replica/internal';
 import { decodeCommand, type Platform } from '@quorate/store';
 import { MemberClaims, type ObservedMember } from './claims.js';
 import { require, violated } from './violation.js';

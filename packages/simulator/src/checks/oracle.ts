@@ -8,8 +8,9 @@
  *
  * Lease timing is checked separately, in leases.ts. In runs with sessions, applied-once.ts says which entries the model runs.
  */
+
+import { containsCommand, raisedTo, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
-import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
 import {
   type Command,
   decodeCommand,

@@ -3,7 +3,9 @@
  *
  * Values may be long and are compared often, so histories use a short form: `3.17.(500)` means `3.17.` followed by 500 "x" characters.
  */
-import { isAt, nodePlatform } from '@quorate/replica/internal';
+
+import { nodePlatform } from '@quorate/io/node';
+import { isAt } from '@quorate/io/virtual';
 
 const POINT = '.'.charCodeAt(0);
 const PADDING = 'x'.charCodeAt(0);

@@ -2,9 +2,10 @@
  * Simulates a group of members that replicate a user's state machine over a virtual network. The Raft cores, disks and safety checks (Raft
  * paper, figure 3) come from the Raft package's test harness.
  */
+
+import { REPLICA_LIMITS } from '@quorate/core';
 import { describeMessage } from '@quorate/raft';
 import { type Envelope, type MachineState, RaftCluster } from '@quorate/raft/testing';
-import { REPLICA_LIMITS } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import { EventLog } from '../world/event-log.js';
 import type { SeededRandom, Stream } from '../world/random.js';

@@ -1,6 +1,7 @@
 /** Replays the committed log in a store of its own. A judge thus sees every change, whatever the members have compacted or lost. */
+
+import { containsCommand, raisedTo } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
-import { containsCommand, raisedTo } from '@quorate/replica/internal';
 import { decodeCommand, Store, type StoreEvent } from '@quorate/store';
 import type { World } from '../world/world.js';
 

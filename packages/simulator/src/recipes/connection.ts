@@ -5,8 +5,9 @@
  * If a call times out or the member dies, the call's outcome is unknown, and the next call chooses a member afresh. Watches resume after
  * the last revision that they reported.
  */
+
+import type { Failure, Replica, Result } from '@quorate/core';
 import type { MemberDoor, PutWaiter, StoreRights } from '@quorate/replica';
-import type { Failure, Replica, Result } from '@quorate/replica/internal';
 import {
   decodeCommand,
   encodeCommand,

@@ -2,14 +2,7 @@
  * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together. Members run the
  * production boot code (boot.ts of @quorate/replica). This file simulates the operators and the status queries between members.
  */
-import type {
-  Beginning,
-  BootAnswer,
-  BootOptions,
-  BootstrapList,
-  FoundingMember,
-  PeerView,
-} from '@quorate/replica/internal';
+import type { Beginning, BootAnswer, BootOptions, BootstrapList, FoundingMember, PeerView } from '@quorate/core';
 import type { Life } from './life.js';
 import type { SeededRandom, Stream } from './random.js';
 import type { BootstrapStrategy, Consultation, Resident } from './resident.js';

@@ -2,8 +2,9 @@
  * Delivers network frames to one member process. Frames can be delayed by kind, or recorded and replayed much later. Delayed and recorded
  * frames are lost when the process ends, as its connections would be.
  */
+
+import type { Channel } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
-import type { Channel } from '@quorate/replica/internal';
 
 interface Frame {
   readonly from: MemberId;

@@ -1,6 +1,8 @@
 /** The state of one member process, from start to exit. Each restart creates a new Life object. */
+
+import type { Driver, Replica } from '@quorate/core';
 import type { MemberId } from '@quorate/raft';
-import type { Driver, MemoryEndpoint, Replica } from '@quorate/replica/internal';
+import type { MemoryEndpoint } from '@quorate/transport/virtual';
 import type { FrameInbox } from './inbox.js';
 
 /** A part of a member's process that runs beside its replica: the backup. */

@@ -2,7 +2,7 @@
  * The event loop of one member process, in virtual time. Callbacks run through LoopOwner, so they respect pauses and crashes. Timers follow
  * the member's skewed clock.
  */
-import type { EventLoop, Timer } from '@quorate/replica/internal';
+import type { EventLoop, Timer } from '@quorate/io';
 import type { EventQueue } from './schedule.js';
 
 /** Extra delay for every timer. Without it, a zero-delay timer that restarts itself would keep virtual time from advancing. */

@@ -1,5 +1,7 @@
 /** Options of simulated members. */
-import type { Identity, ReplicaOptions } from '@quorate/replica/internal';
+
+import type { ReplicaOptions } from '@quorate/core';
+import type { Identity } from '@quorate/wal';
 import type { Scenario } from './scenario.js';
 
 /** How long members keep old revisions. The value is short, so that history expires during a run. */

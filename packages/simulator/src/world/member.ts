@@ -9,25 +9,25 @@
  * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, the simulator
  * drops every later frame, disk operation and response of the process, as if the call had stopped at the crash.
  */
-import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
+
 import {
   type AdminAnswer,
   type AdminOperation,
   type Booted,
-  type Channel,
   type Driver,
   EscapedError,
-  gatedInput,
   type HaltReason,
-  type MemoryDisk,
-  type NetworkInput,
   peerChecks,
   type Replica,
   type Result,
-  type WalError,
   wireDriver,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import type { Channel, NetworkInput } from '@quorate/io';
+import type { MemoryDisk } from '@quorate/io/virtual';
+import { type ConfigChange, type MemberId, NO_MEMBER } from '@quorate/raft';
 import type { Response } from '@quorate/store';
+import { gatedInput } from '@quorate/transport/virtual';
+import type { WalError } from '@quorate/wal';
 import { require, Violation } from '../checks/violation.js';
 import { CrashPoints, type TraceListener } from './devices/crash-points.js';
 import { type Damage, type DamageKind, damageDisk } from './devices/damage.js';

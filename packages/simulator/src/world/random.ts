@@ -5,7 +5,7 @@
  * Each part of the simulation has its own named stream, so that an extra draw in one part does not change the draws in others. The code
  * uses only 32-bit integer arithmetic and exact divisions by powers of two, so the numbers are the same on every machine.
  */
-import type { Random, RandomStream } from '@quorate/replica/internal';
+import type { Random, RandomStream } from '@quorate/io';
 
 const WORD = 2 ** 32;
 /** Exclusive upper bound for the high 21 bits of a 53-bit random number. */

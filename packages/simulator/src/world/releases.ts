@@ -1,5 +1,5 @@
 /** Tracks which release each simulated member runs. A change takes effect at the member's next start. */
-import { FIRST_VERSION, VERSIONS, type VersionRange } from '@quorate/replica/internal';
+import { FIRST_VERSION, VERSIONS, type VersionRange } from '@quorate/transport/wire';
 
 /** The version ranges that three releases support: 0.1.0, the current release and a hypothetical future release. */
 const RELEASES = [FIRST_VERSION, VERSIONS, { lowest: VERSIONS.highest, highest: VERSIONS.highest + 1 }] as const;

@@ -6,13 +6,13 @@ import type {
   BootAnswer,
   CallingPeer,
   Driver,
-  MemoryDisk,
-  MemoryNetwork,
-  PeerAddress,
   Replica,
   WaitingStep,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import type { PeerAddress } from '@quorate/io';
+import type { MemoryDisk } from '@quorate/io/virtual';
 import type { Platform } from '@quorate/store';
+import type { MemoryNetwork } from '@quorate/transport/virtual';
 import type { ClusterRules } from '../checks/cluster-rules.js';
 import type { EventLog } from './event-log.js';
 import type { Companion, Life } from './life.js';

@@ -4,17 +4,11 @@
  * The operators sometimes pass inconsistent options by mistake, which gives members different cluster ids. Before starting the cluster,
  * they restore every member again whose cluster id differs from the first member's.
  */
-import {
-  idsOf,
-  type MemoryDisk,
-  nodePlatform,
-  recordOf,
-  restoredState,
-  restoredToken,
-  StateMachine,
-  type StaticIds,
-  writeRestoredDirectory,
-} from '@quorate/replica/internal';
+
+import { recordOf, restoredState, StateMachine, writeRestoredDirectory } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import type { MemoryDisk } from '@quorate/io/virtual';
+import { idsOf, restoredToken, type StaticIds } from '@quorate/replica/internal';
 import { require } from '../checks/violation.js';
 import type { Stream } from './random.js';
 import type { Scenario } from './scenario.js';

@@ -1,5 +1,6 @@
 /** Validates user-supplied scenario settings. Otherwise a mistyped name would be ignored, and an invalid value would fail every run. */
-import { REPLICA_LIMITS, VERSIONS } from '@quorate/replica/internal';
+import { REPLICA_LIMITS } from '@quorate/core';
+import { VERSIONS } from '@quorate/transport/wire';
 import { FAULT_NAMES, PLAN_NAMES, type Scenario, STORE_ASKS } from './scenario.js';
 
 interface Kind {

@@ -11,9 +11,9 @@ import {
   type JoiningMember,
   StartRefused,
   type WaitingStep,
-  WalError,
   walkBoot,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import { WalError } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from './bootstrap.js';
 import type { Life } from './life.js';
 import type { SeededRandom } from './random.js';

@@ -1,18 +1,13 @@
 /** The environment that all simulated members share: the clock, the network, the event log and the cluster-wide checks. */
+
+import type { AddRequest, AdminAnswer, CallingPeer } from '@quorate/core';
+import type { PeerAddress } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { Arena, MemoryDisk } from '@quorate/io/virtual';
 import { type ConfigState, describeMessage } from '@quorate/raft';
-import {
-  type AddRequest,
-  type AdminAnswer,
-  Arena,
-  type CallingPeer,
-  decodePeerMessage,
-  MemoryDisk,
-  MemoryNetwork,
-  nodePlatform,
-  type PeerAddress,
-  reportFrameKind,
-} from '@quorate/replica/internal';
 import type { Platform } from '@quorate/store';
+import { MemoryNetwork } from '@quorate/transport/virtual';
+import { decodePeerMessage, reportFrameKind } from '@quorate/transport/wire';
 import { ClusterRules } from '../checks/cluster-rules.js';
 import { Oracle } from '../checks/oracle.js';
 import { Values } from '../checks/values.js';

@@ -1,7 +1,8 @@
 /** Generates valid arguments from parameter types and names, so that most calls succeed against the cluster. */
+
+import { nodePlatform } from '@quorate/io/node';
 import { SERVICES } from '@quorate/proto';
 import { encodeCommand, putOf } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/internal';
 import type { Stream } from '@quorate/simulator';
 import { OWN_FAILURE } from '@quorate/testkit';
 import type { Field, Shape, Signature, Surface } from './public-types.js';

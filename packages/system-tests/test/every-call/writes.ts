@@ -1,5 +1,6 @@
 /** Describes each API call that changes the store: which command the call produces, and which response fields the caller can see. */
 import { op } from '@quorate/client';
+import { nodePlatform } from '@quorate/io/node';
 import {
   type AnyMethod,
   CompactionRequest,
@@ -18,7 +19,6 @@ import {
   rangeOf,
   type StoreResponse,
 } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/internal';
 import { deleteOperation, putOperation, txnOperation } from '@quorate/server/internal';
 import { comparable } from '@quorate/store/reference/model-format';
 

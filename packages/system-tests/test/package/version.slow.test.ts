@@ -3,10 +3,10 @@
 import assert from 'node:assert/strict';
 import { existsSync, readFileSync } from 'node:fs';
 import { test } from 'node:test';
-import { VERSIONS } from '@quorate/replica/internal';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
 import { frozenFile, previousRelease } from '@quorate/testkit/releases/frozen';
+import { VERSIONS } from '@quorate/transport/wire';
 
 const ROOT = new URL('../../../../../', import.meta.url);
 const read = (file: string): string => readFileSync(new URL(file, ROOT), 'utf8');

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it, type TestContext } from 'node:test';
 import { Client } from '@quorate/client';
-import { makeCertificate } from '@quorate/replica/tls';
+import { makeCertificate } from '@quorate/io/tls';
 import { secureStart } from '@quorate/server/running';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';

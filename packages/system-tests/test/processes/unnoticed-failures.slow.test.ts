@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { open } from '@quorate/replica';
-import { VERSIONS } from '@quorate/replica/internal';
 import { EtcdServers, type ProcessMember, QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { VERSIONS } from '@quorate/transport/wire';
 import { Counters } from './counters.js';
 
 const APP = { user: 'app', password: 'the password of app' };

@@ -5,13 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
-import { openArchive, readCatalog, type Target } from '@quorate/archive';
+import { openArchive, readCatalog, rebuild, type Target } from '@quorate/backup';
 import { connect } from '@quorate/client';
-import { rebuild } from '@quorate/replica/backups';
-import { VERSIONS } from '@quorate/replica/internal';
 import { type ProcessMember, STEADY_ENV } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { SKIP_WITHOUT_S3, startS3Server } from '@quorate/testkit/servers/s3';
+import { VERSIONS } from '@quorate/transport/wire';
 import { Programs } from './programs.js';
 
 const FIRST = '0.6.0';

@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Client, connect } from '@quorate/client';
-import { VERSIONS } from '@quorate/replica/internal';
 import { type ProcessMember, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
+import { VERSIONS } from '@quorate/transport/wire';
 import { Programs } from './programs.js';
 import { SteadyWriter } from './steady-writer.js';
 import { expectStatus } from './support.js';

@@ -1,8 +1,8 @@
 /** Tests a rolling upgrade from release 0.1.0 to the current code while clients write. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { VERSIONS } from '@quorate/replica/internal';
 import type { ProcessCluster, ProcessMember, Workload } from '@quorate/testkit';
+import { VERSIONS } from '@quorate/transport/wire';
 import { Programs, type Release } from './programs.js';
 import { statusOf, underLoad, writesGoOn } from './support.js';
 

@@ -5,9 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
 import { pathToFileURL } from 'node:url';
-import { openArchive, readCatalog } from '@quorate/archive';
+import { noteLatest, openArchive, readCatalog, rebuild } from '@quorate/backup';
 import { connect } from '@quorate/client';
-import { noteLatest, rebuild } from '@quorate/replica/backups';
 import type { ProcessMember } from '@quorate/testkit';
 import { Programs } from '../processes/programs.js';
 

@@ -6,12 +6,13 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type ClientStore, connect, type Queue } from '@quorate/client';
+import { systemCalendar } from '@quorate/io/node';
 import { type MemberStore, open } from '@quorate/replica';
-import { systemCalendar, VERSIONS } from '@quorate/replica/internal';
 import { ProcessCluster, waitUntil } from '@quorate/testkit';
 import { frozenVersions, type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 import { APP_USER, CENTURY_MS, type Expected, momentOf } from '@quorate/testkit/releases/state';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { VERSIONS } from '@quorate/transport/wire';
 import { shortLivedCommand } from '../processes/support.js';
 
 const KINDS = ['plain', 'encrypted'] as const;

@@ -1,7 +1,7 @@
 /** The `skip` options of tests that need an ability which some systems lack. Each is false, or names the missing ability. */
 import { existsSync } from 'node:fs';
 import { createServer } from 'node:net';
-import { operatingSystem } from '@quorate/replica/machine';
+import { operatingSystem } from '@quorate/io/node';
 
 type Skip = string | false;
 

@@ -3,7 +3,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate/replica/tls';
+import { type CertificateRequest, type KeyPair, makeCertificate } from '@quorate/io/tls';
 
 export interface IssuedFiles extends KeyPair {
   readonly certFile: string;

@@ -1,6 +1,6 @@
 /** A test store whose processes act as a user, so that tests with a movable clock also meet the checks of permissions. */
 import assert from 'node:assert/strict';
-import { nodePlatform } from '@quorate/replica/machine';
+import { nodePlatform } from '@quorate/io/node';
 import {
   type LongWaiter,
   ownerDoor,

@@ -3,7 +3,7 @@
  * broken.
  */
 
-import { sleep } from '@quorate/replica/machine';
+import { sleep } from '@quorate/io/node';
 
 /** Default timeout. It is generous, because a busy machine can slow a test down many times over. */
 export const CONDITION_TIMEOUT_MS: number =

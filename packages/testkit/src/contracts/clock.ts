@@ -1,7 +1,7 @@
 /** A shared test suite that every implementation of Clock must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Clock } from '@quorate/replica/machine';
+import type { Clock } from '@quorate/io';
 
 export interface ContractClock {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** A shared test suite that every implementation of Disk must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '@quorate/replica/machine';
+import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '@quorate/io';
 
 export interface ContractDisk {
   readonly disk: Disk;

@@ -1,7 +1,7 @@
 /** A shared test suite that every implementation of Network must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Channel, Network, PeerAddress } from '@quorate/replica/machine';
+import type { Channel, Network, PeerAddress } from '@quorate/io';
 
 export interface ReceivedFrame {
   readonly from: number;

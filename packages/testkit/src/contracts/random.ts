@@ -1,7 +1,7 @@
 /** Contract tests that every implementation of the Random interface must pass. */
 import assert from 'node:assert/strict';
 import { describe, test } from 'node:test';
-import type { Random } from '@quorate/replica/machine';
+import type { Random } from '@quorate/io';
 
 const BOUNDS: readonly number[] = [1, 2, 7, 2 ** 16, 2 ** 32, 2 ** 32 + 1, 2 ** 48, Number.MAX_SAFE_INTEGER];
 const NO_BOUNDS: readonly number[] = [0, -1, 1.5, Number.NaN];

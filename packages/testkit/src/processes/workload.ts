@@ -8,7 +8,7 @@ import { writeFileSync } from 'node:fs';
 import { Agent } from 'node:http';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { sleep } from '@quorate/replica/machine';
+import { sleep } from '@quorate/io/node';
 import { waitUntil } from '../common/waiting.js';
 import {
   hasWritten,

@@ -5,7 +5,7 @@
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { type BackupTarget, openArchive } from '@quorate/archive';
+import { type BackupTarget, openArchive } from '@quorate/backup';
 import { skipWithout } from '../common/tools.js';
 import { waitUntil } from '../common/waiting.js';
 import { freePorts } from '../processes/free-ports.js';

@@ -2,8 +2,7 @@
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
 import { showCallers } from '@quorate/api/common/stacks';
-import type { CheckStatus } from '../../core/members/check-record.js';
-import { overlongField } from '../../core/members/membership.js';
+import { type CheckStatus, overlongField } from '@quorate/core';
 import type {
   AddByUrls,
   Cluster,

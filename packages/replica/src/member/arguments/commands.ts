@@ -5,6 +5,7 @@
 
 import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
 import { messageOf } from '@quorate/api/common/errors';
+import { nodePlatform } from '@quorate/io/node';
 import type { CounterBounds } from '@quorate/proto/counter-bounds';
 import {
   type Command,
@@ -19,7 +20,6 @@ import {
   type RangeOperation,
   type TxnOperation,
 } from '@quorate/store';
-import { nodePlatform } from '../../adapters/system/platform.js';
 import { QuorateError } from '../interface/api.js';
 import { LIMITS } from './calls.js';
 import { anyInteger, checks, invalidArgument } from './kinds.js';

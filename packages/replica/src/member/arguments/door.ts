@@ -5,6 +5,8 @@
  */
 
 import { messageOf } from '@quorate/api/common/errors';
+import { COMMAND_BYTES_MAX, commandTooLarge, type Failure, failure, type Result } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import {
   type Command,
   ConvertedEvents,
@@ -18,9 +20,6 @@ import {
   type WatchOptions,
   type WatchSink,
 } from '@quorate/store';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { commandTooLarge, type Failure, failure, type Result } from '../../core/common/failure.js';
-import { COMMAND_BYTES_MAX } from '../../core/common/limits.js';
 import {
   type Consistency,
   type DoorHeader,

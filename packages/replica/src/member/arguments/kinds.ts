@@ -1,8 +1,7 @@
 /** The member's argument checks, which throw a QuorateError `invalid-argument`. */
 import { type Check, Checks } from '@quorate/api/arguments/index';
-import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX } from '../../core/members/directory.js';
-import { URLS_MAX } from '../../core/members/peer-urls.js';
-import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
+import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/core';
+import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 import { QuorateError } from '../interface/api.js';
 
 export function invalidArgument(message: string, cause?: unknown): QuorateError {

@@ -1,6 +1,6 @@
 /** The options of open() that can change while a member runs. */
 import type { Shape } from '@quorate/api/arguments/index';
-import type { StoreLimits } from '../../core/common/options.js';
+import type { StoreLimits } from '@quorate/core';
 import { checks } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';
 

@@ -10,8 +10,8 @@
  */
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import type { QuotaOptions } from '@quorate/core';
 import { LEASE_OVERHEAD_BYTES } from '@quorate/store';
-import type { QuotaOptions } from '../../core/common/options.js';
 
 const MiB = 1024 * 1024;
 /** Upper bound of the default quota. Matches etcd's default. */

@@ -1,18 +1,14 @@
 /** The options of open(): units, defaults and checks. */
 
 import type { Check, Shape } from '@quorate/api/arguments/index';
-import { parseAddress } from '../../adapters/tcp/sockets.js';
-import { CIPHER_SUITES } from '../../adapters/tls/ciphers.js';
-import type { TlsOptions } from '../../adapters/tls/options.js';
-import { CHECK_INTERVAL_MS } from '../../core/checks/schedule.js';
-import { LEARNERS_MAX, SNAPSHOT_LOG_BYTES_MIN } from '../../core/common/limits.js';
-import type { QuotaOptions } from '../../core/common/options.js';
-import type { Trace } from '../../seams/index.js';
-import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
-import { ADDRESS_CHARS_MAX } from '../../wire/limits.js';
-import { VERSIONS } from '../../wire/versions.js';
+import type { BackupOptions } from '@quorate/backup/options';
+import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
+import type { TlsOptions, Trace } from '@quorate/io';
+import { CIPHER_SUITES } from '@quorate/io/tls';
+import { parseAddress } from '@quorate/transport/tcp';
+import { ADDRESS_CHARS_MAX, VERSIONS } from '@quorate/transport/wire';
+import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import type { JoinRequest, JoinResult, MemberAddress } from '../interface/api.js';
-import type { BackupOptions } from '../interface/backup.js';
 import { type AuthOptions, authOptions } from './auth-options.js';
 import { backupOptions } from './backup-options.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls } from './kinds.js';

@@ -1,9 +1,9 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 
 import { type Check, isObject } from '@quorate/api/arguments/index';
-import { parseAddress } from '../../adapters/tcp/sockets.js';
-import { Directory, type RecordedMember } from '../../core/members/directory.js';
-import { SEGMENT_BYTES_DEFAULT } from '../../wal/log.js';
+import { Directory, type RecordedMember } from '@quorate/core';
+import { parseAddress } from '@quorate/transport/tcp';
+import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';
 import { randomId } from '../interface/data-directory.js';
 import { checks, invalidArgument, memberName, publishedAddress, publishedUrls, requireMembersFit } from './kinds.js';
 import { folder, segmentBytes as segmentSize } from './options.js';

@@ -1,12 +1,12 @@
 /**
  * Static clusters: all members start with the same list of names and peer URLs, as with etcd's `--initial-cluster`.
- * See core/boot/listed-start.ts for how they bootstrap the cluster.
+ * See core/src/boot/listed-start.ts for how they bootstrap the cluster.
  */
 
 import type { Check } from '@quorate/api/arguments/index';
-import { idsOf, type StaticIds } from '../../adapters/system/member-ids.js';
-import { orderedPeerUrls } from '../../core/members/peer-urls.js';
+import { orderedPeerUrls } from '@quorate/core';
 import { checks, invalidArgument, memberName, requireMembersFit, urls } from './kinds.js';
+import { idsOf, type StaticIds } from './member-ids.js';
 
 export interface StaticMember {
   readonly name: string;

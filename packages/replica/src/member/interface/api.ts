@@ -4,6 +4,8 @@
  * Keys and values are bytes; a string stands for its UTF-8 bytes. Results contain Buffers, so `value.toString()` is text again.
  */
 import { StoreError } from '@quorate/api';
+import type { BackupStatus } from '@quorate/backup/options';
+import type { CheckResult, CheckStatus, FailureCode, FailureOutcome, Result } from '@quorate/core';
 import type {
   Alarm,
   Command,
@@ -15,9 +17,6 @@ import type {
   WatchOptions,
   WatchSink,
 } from '@quorate/store';
-import type { FailureCode, FailureOutcome, Result } from '../../core/common/failure.js';
-import type { CheckResult, CheckStatus } from '../../core/members/check-record.js';
-import type { BackupStatus } from './backup.js';
 import type { FileDamage, FileMetrics } from './files.js';
 
 export type Bytes = string | Uint8Array;

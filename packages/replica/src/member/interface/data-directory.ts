@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { messageOf } from '@quorate/api/common/errors';
-import type { DiskDone } from '../../seams/index.js';
+import type { DiskDone } from '@quorate/io';
 import { QuorateError } from './api.js';
 
 /** Random id of a cluster or a member, from 1 to 2^53 - 1. */

@@ -1,12 +1,10 @@
 /** Turns failures and errors from inside a member into QuorateErrors. */
 import { messageOf } from '@quorate/api/common/errors';
+import { EscapedError, type Failure, type HaltReason, type Result, StartRefused } from '@quorate/core';
+import { DiskError } from '@quorate/io';
 import { LostEntriesError } from '@quorate/raft';
 import { StoreVersionError } from '@quorate/store';
-import { StartRefused } from '../../core/boot/boot-steps.js';
-import type { Failure, Result } from '../../core/common/failure.js';
-import { EscapedError, type HaltReason } from '../../core/driver.js';
-import { DiskError } from '../../seams/index.js';
-import { WalError } from '../../wal/format/errors.js';
+import { WalError } from '@quorate/wal';
 import { QuorateError } from './api.js';
 import { unusable } from './data-directory.js';
 

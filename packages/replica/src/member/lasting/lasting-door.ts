@@ -4,6 +4,16 @@
  */
 
 import {
+  type Behind,
+  type Failure,
+  failure,
+  type HistoryRoom,
+  type LongListener,
+  type Result,
+  stopping,
+} from '@quorate/core';
+import { forget, later, nodePlatform } from '@quorate/io/node';
+import {
   type Command,
   decodeCommand,
   type ErrorResponse,
@@ -14,12 +24,6 @@ import {
   type WatchOptions,
   type WatchSink,
 } from '@quorate/store';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { forget, later } from '../../adapters/system/timers.js';
-import { type Failure, failure, type Result, stopping } from '../../core/common/failure.js';
-import type { HistoryRoom } from '../../core/maintenance/history.js';
-import type { Behind } from '../../core/requests/client-gate.js';
-import type { LongListener } from '../../core/requests/requests.js';
 import type { LiveOptions } from '../arguments/live-options.js';
 import {
   type Consistency,

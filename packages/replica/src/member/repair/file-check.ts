@@ -8,14 +8,10 @@
 
 import { readdir } from 'node:fs';
 import { backoffMs } from '@quorate/api/common/backoff';
-import { systemCalendar } from '../../adapters/system/system.js';
-import { forget, later } from '../../adapters/system/timers.js';
-import type { Ownership } from '../../core/ownership/ownership.js';
-import type { Replica } from '../../core/replica.js';
-import { isFormerState } from '../../core/snapshots/former-state.js';
-import { DiskError, type Tracer } from '../../seams/index.js';
-import { WalError } from '../../wal/format/errors.js';
-import type { Identity } from '../../wal/identity.js';
+import { isFormerState, type Replica } from '@quorate/core';
+import { DiskError, type Ownership, type Tracer } from '@quorate/io';
+import { forget, later, systemCalendar } from '@quorate/io/node';
+import { type Identity, WalError } from '@quorate/wal';
 import { done } from '../interface/data-directory.js';
 import type { FileDamage, FileMetrics } from '../interface/files.js';
 import { isDamage } from '../interface/member-errors.js';

@@ -3,17 +3,24 @@
  * neither the main thread nor the writes of the log have to wait.
  */
 import { open } from 'node:fs/promises';
-import { toDiskError } from '../../adapters/disk/to-disk-error.js';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { WalError } from '../../wal/format/errors.js';
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, type SegmentHeader } from '../../wal/format/segment.js';
-import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
-import { decodeIdentity, IDENTITY_BYTES_MAX, IDENTITY_FILE } from '../../wal/identity.js';
-import { PayloadMemory } from '../../wal/payload-memory.js';
-import { READ_WINDOW_BYTES } from '../../wal/read-window.js';
-import type { WrittenSegment } from '../../wal/segment-info.js';
-import { type FrameReading, SegmentReader } from '../../wal/segment-reader.js';
-import type { DirectoryIds, SnapshotFile } from '../../wal/snapshot-file.js';
+import { nodePlatform, toDiskError } from '@quorate/io/node';
+import {
+  type DirectoryIds,
+  decodeIdentity,
+  decodeSegmentHeader,
+  type FrameReading,
+  IDENTITY_BYTES_MAX,
+  IDENTITY_FILE,
+  PayloadMemory,
+  READ_WINDOW_BYTES,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  SegmentReader,
+  type SnapshotFile,
+  SnapshotUnframer,
+  WalError,
+  type WrittenSegment,
+} from '@quorate/wal';
 
 export interface VerifierOptions extends DirectoryIds {
   /** Absolute path of the data directory. */

@@ -4,11 +4,11 @@
  * The state is still in memory, so the member needs no other to repair its files: it moves on to a new segment if the current one is
  * damaged, and takes a snapshot. That snapshot replaces the old one, and lets the log drop the damaged segments.
  */
-import { nodePlatform } from '../../adapters/system/platform.js';
-import type { Replica } from '../../core/replica.js';
-import type { Disk } from '../../seams/index.js';
-import type { WrittenSegment } from '../../wal/segment-info.js';
-import { IDENTITY_FILE, type Identity, WAL_DIRECTORY, writeIdentity } from '../../wal/wal.js';
+
+import type { Replica } from '@quorate/core';
+import type { Disk } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { IDENTITY_FILE, type Identity, WAL_DIRECTORY, type WrittenSegment, writeIdentity } from '@quorate/wal';
 import { done } from '../interface/data-directory.js';
 import type { FileVerifier } from './file-verifier.js';
 

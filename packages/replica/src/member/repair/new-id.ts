@@ -1,22 +1,26 @@
 /**
- * Asks the other members for a new id (core/members/replacement.ts). The request goes to their peer ports, with this member's certificate
+ * Asks the other members for a new id (core/src/members/replacement.ts). The request goes to their peer ports, with this member's certificate
  * or join token, because that is the one way that every member has: many have no join address, and embedded ones have no HTTP.
  */
 import { backoffMs } from '@quorate/api/common/backoff';
 import { messageOf } from '@quorate/api/common/errors';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { systemClock } from '../../adapters/system/system.js';
-import { sleep } from '../../adapters/system/timeouts.js';
-import type { Query, ReplacementRequest } from '../../adapters/tcp/handshake.js';
-import { askPeer } from '../../adapters/tcp/query.js';
-import type { Transport } from '../../adapters/tcp/sockets.js';
-import { type Failure, failure, type Result, success } from '../../core/common/failure.js';
-import { dialAddress } from '../../core/members/peer-urls.js';
-import { decodePeerView } from '../../core/members/peer-view.js';
-import { tooOldToReplace } from '../../core/members/replacement.js';
-import type { Replica } from '../../core/replica.js';
-import { type AdminAnswer, decodeAnswer, decodeFailure, encodeJson } from '../../core/requests/admin.js';
-import type { Tracer } from '../../seams/index.js';
+import {
+  type AdminAnswer,
+  decodeAnswer,
+  decodeFailure,
+  decodePeerView,
+  dialAddress,
+  encodeJson,
+  type Failure,
+  failure,
+  type Replica,
+  type Result,
+  success,
+  tooOldToReplace,
+} from '@quorate/core';
+import type { Tracer } from '@quorate/io';
+import { nodePlatform, sleep, systemClock } from '@quorate/io/node';
+import { askPeer, type Query, type ReplacementRequest, type Transport } from '@quorate/transport/tcp';
 import { memberAddresses } from '../arguments/cluster.js';
 import type { MemberSettings } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';

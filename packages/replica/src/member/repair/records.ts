@@ -1,8 +1,7 @@
 /** The two small JSON files that a repair needs, because it cannot rely on the log or the snapshot (docs/internals/disk-format.md). */
-import { hasShape, isInteger, isText, type JsonShape, shaped } from '../../core/common/json-shape.js';
-import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '../../seams/index.js';
-import type { Identity } from '../../wal/identity.js';
-import { inOrder } from '../../wal/steps.js';
+import { hasShape, isInteger, isText, type JsonShape, shaped } from '@quorate/core';
+import type { Disk, DiskDone, Network, PeerAddress, Tracer } from '@quorate/io';
+import { type Identity, inOrder } from '@quorate/wal';
 import { isDamage } from '../interface/member-errors.js';
 
 export const REPAIR_FILE = 'repair.json';

@@ -14,15 +14,18 @@
  */
 import { randomBytes } from 'node:crypto';
 import { rm } from 'node:fs/promises';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { systemCalendar } from '../../adapters/system/system.js';
-import type { Transport } from '../../adapters/tcp/sockets.js';
-import { FORCED_FILE } from '../../core/boot/boot.js';
-import { initialiseDirectory } from '../../core/boot/bootstrap.js';
-import type { Disk, PeerAddress, Tracer } from '../../seams/index.js';
-import { WAL_DIRECTORY } from '../../wal/format/segment.js';
-import { FORMER_IDENTITY_FILE, IDENTITY_FILE, type Identity, readIdentity } from '../../wal/identity.js';
-import { SNAPSHOT_DIRECTORY } from '../../wal/snapshot-file.js';
+import { FORCED_FILE, initialiseDirectory } from '@quorate/core';
+import type { Disk, PeerAddress, Tracer } from '@quorate/io';
+import { nodePlatform, systemCalendar } from '@quorate/io/node';
+import type { Transport } from '@quorate/transport/tcp';
+import {
+  FORMER_IDENTITY_FILE,
+  IDENTITY_FILE,
+  type Identity,
+  readIdentity,
+  SNAPSHOT_DIRECTORY,
+  WAL_DIRECTORY,
+} from '@quorate/wal';
 import type { MemberSettings } from '../arguments/options.js';
 import { QuorateError } from '../interface/api.js';
 import { done, unusable } from '../interface/data-directory.js';

@@ -1,6 +1,5 @@
 /** Remembers a member's latest notable events and leaders, in memory of a fixed size. */
-import type { Clock, Tracer } from '../../seams/index.js';
-import type { TraceEventName, TraceEvents } from '../../seams/trace.js';
+import type { Clock, TraceEventName, TraceEvents, Tracer } from '@quorate/io';
 import type { JournalEvent, Leadership } from './report.js';
 
 export const EVENTS_MAX = 100;

@@ -8,7 +8,7 @@
  * A write gets its result in the turn that applies it. Its entry is taken to be the first one of that turn which was appended after the
  * request arrived. Entries that are committed together have waited for the same thing, so the choice matters little.
  */
-import type { Clock } from '../../seams/index.js';
+import type { Clock } from '@quorate/io';
 import type { Phases } from './traffic-report.js';
 
 /** Turns that begin within this many milliseconds share a sample, so the samples of a busy member cover 20 s. */

@@ -3,6 +3,7 @@
  * histograms count from the member's start.
  */
 import {
+  CHECK_STATUS,
   hasShape,
   isFlag,
   isInteger,
@@ -10,8 +11,7 @@ import {
   type JsonCheck,
   type JsonShape,
   shaped,
-} from '../../core/common/json-shape.js';
-import { CHECK_STATUS } from '../../core/members/check-record.js';
+} from '@quorate/core';
 import type { HistogramSnapshot, MemberStatus } from '../interface/api.js';
 import type { FileDamage, FileMetrics } from '../interface/files.js';
 import {

@@ -2,10 +2,11 @@
  * Makes this member's report, and exchanges reports with the other members over their own connections. That needs no leader, no log entry
  * and no client's credentials. Nothing is computed until somebody asks.
  */
+
+import type { Clock, Network } from '@quorate/io';
 import type { WatchHub } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import type { Clock, Network } from '../../seams/index.js';
-import { encodeReportFrame, type ReportFrameKind } from '../../wire/reports.js';
+import { encodeReportFrame, type ReportFrameKind } from '@quorate/transport/wire';
 import type { MemberMetrics, MemberStatus } from '../interface/api.js';
 import type { Journal } from './journal.js';
 import type { LogProgress } from './log-progress.js';

@@ -2,7 +2,7 @@
  * Counts the requests of one kind, and times a sample of them while somebody asks for reports. At all other times a request costs one
  * addition and one comparison.
  */
-import type { Clock } from '../../seams/index.js';
+import type { Clock } from '@quorate/io';
 import { doubling, Histogram } from '../histogram.js';
 import type { HistogramSnapshot } from '../interface/api.js';
 

@@ -1,5 +1,5 @@
 /** The parts of a report that describe clients' requests. They hold keys and addresses, so showing them needs the permission `monitor`. */
-import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '../../core/common/json-shape.js';
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '@quorate/core';
 
 /** The milliseconds of a request's phases. They add up to the request's duration. */
 export interface Phases {

@@ -20,7 +20,7 @@ export async function* piecesOf(source: SavedState): AsyncGenerator<Uint8Array> 
       yield* whole;
       return;
     }
-    const backup = await (await import('../../etcd-conversion/etcd-backup.js')).spoolEtcdBackup(whole);
+    const backup = await (await import('@quorate/backup/etcd')).spoolEtcdBackup(whole);
     try {
       yield* split(backup.pieces());
     } finally {

@@ -1,7 +1,7 @@
 /** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 
 import { isObject } from '@quorate/api/arguments/index';
-import type { BootstrapList, JoinAnswer } from '../../core/boot/boot-steps.js';
+import type { BootstrapList, JoinAnswer } from '@quorate/core';
 import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';
 

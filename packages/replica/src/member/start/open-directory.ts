@@ -1,11 +1,16 @@
 /** A data directory locked by this process, accessed through the Disk interface. */
 import { isAbsolute, resolve } from 'node:path';
-import { DirectoryInUse, type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
-import { FileDisk } from '../../adapters/disk/file-disk.js';
-import { makeFolder } from '../../adapters/disk/make-directory.js';
-import { operatingSystem } from '../../adapters/system/operating-system.js';
-import { forget, repeatedly } from '../../adapters/system/timers.js';
-import type { Tracer } from '../../seams/index.js';
+import type { Tracer } from '@quorate/io';
+import {
+  DirectoryInUse,
+  type DirectoryLock,
+  FileDisk,
+  forget,
+  lockDirectory,
+  makeFolder,
+  operatingSystem,
+  repeatedly,
+} from '@quorate/io/node';
 import { unusable } from '../interface/data-directory.js';
 
 const IN_USE_ADVICE = '; stop the member that uses it, or choose another directory';

@@ -7,24 +7,27 @@ import { dirname, join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { messageOf } from '@quorate/api/common/errors';
 import { assert } from '@quorate/common/assert';
+import {
+  encodeHead,
+  FrozenState,
+  RestoredDirectory,
+  restoredInstance,
+  restoredPosition,
+  SNAPSHOT_SLICE_BYTES,
+  type StateMachine,
+} from '@quorate/core';
+import type { DiskError } from '@quorate/io';
+import {
+  type DirectoryLock,
+  FileDisk,
+  isClaim,
+  isFileManagerFile,
+  lockDirectory,
+  makeFolder,
+  nodePlatform,
+} from '@quorate/io/node';
 import { REVISION_MAX, StateCopy, StateSummary } from '@quorate/store';
-import { isClaim } from '../../adapters/disk/directory-claim.js';
-import { type DirectoryLock, lockDirectory } from '../../adapters/disk/directory-lock.js';
-import { FileDisk } from '../../adapters/disk/file-disk.js';
-import { makeFolder } from '../../adapters/disk/make-directory.js';
-import { isFileManagerFile } from '../../adapters/system/operating-system.js';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { RestoredDirectory } from '../../core/boot/restored-directory.js';
-import { SNAPSHOT_SLICE_BYTES } from '../../core/common/limits.js';
-import { restoredInstance } from '../../core/members/directory-marks.js';
-import { restoredPosition } from '../../core/state/restore.js';
-import { FrozenState, type StateMachine } from '../../core/state/state-machine.js';
-import { encodeHead } from '../../core/state/state-stream.js';
-import type { DiskError } from '../../seams/index.js';
-import { WAL_DIRECTORY } from '../../wal/format/segment.js';
-import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
-import { IDENTITY_FILE } from '../../wal/identity.js';
-import { SNAPSHOT_DIRECTORY, TEMPORARY_SUFFIX } from '../../wal/snapshot-file.js';
+import { IDENTITY_FILE, SNAPSHOT_DIRECTORY, type SnapshotHeader, TEMPORARY_SUFFIX, WAL_DIRECTORY } from '@quorate/wal';
 import {
   planRestore,
   type RestoreOptions,

@@ -3,14 +3,12 @@
  * snapshot save`.
  */
 import { createHash } from 'node:crypto';
+import type { EtcdBackup } from '@quorate/backup/etcd';
+import { type Directory, type RecordedMember, StateStream } from '@quorate/core';
 import { DIGEST_BYTES, SECTOR_BYTES } from '@quorate/etcd-files/seal';
+import { nodePlatform } from '@quorate/io/node';
 import { StateReader, type StateSink } from '@quorate/store';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import type { Directory, RecordedMember } from '../../core/members/directory.js';
-import { StateStream } from '../../core/state/state-stream.js';
-import type { EtcdBackup } from '../../etcd-conversion/etcd-backup.js';
-import type { SnapshotHeader } from '../../wal/format/snapshot-header.js';
-import { SnapshotUnframer } from '../../wal/format/snapshot-stream.js';
+import { type SnapshotHeader, SnapshotUnframer } from '@quorate/wal';
 
 export class SavedStateReader {
   readonly #unframer: SnapshotUnframer;

@@ -1,22 +1,22 @@
-/** Performs the I/O for a member's boot steps (core/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
+/** Performs the I/O for a member's boot steps (core/src/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
 import { messageOf } from '@quorate/api/common/errors';
-import { nodePlatform } from '../../adapters/system/platform.js';
-import { sleep } from '../../adapters/system/timeouts.js';
-import { soon } from '../../adapters/system/timers.js';
-import { askPeer, QueryListener, QueryRefused } from '../../adapters/tcp/query.js';
-import { parseAddress, type Transport } from '../../adapters/tcp/sockets.js';
-import type { Booted } from '../../core/boot/boot.js';
-import type {
-  BackupAnswer,
-  BootAnswer,
-  Booting,
-  BootQuestion,
-  BootStep,
-  CallingPeer,
-  Consulted,
-} from '../../core/boot/boot-steps.js';
-import { CALLER_MS, StartRefused } from '../../core/boot/boot-steps.js';
-import { decodePeerView, encodePeerView, type PeerView } from '../../core/members/peer-view.js';
+import {
+  type BackupAnswer,
+  type BootAnswer,
+  type Booted,
+  type Booting,
+  type BootQuestion,
+  type BootStep,
+  CALLER_MS,
+  type CallingPeer,
+  type Consulted,
+  decodePeerView,
+  encodePeerView,
+  type PeerView,
+  StartRefused,
+} from '@quorate/core';
+import { nodePlatform, sleep, soon } from '@quorate/io/node';
+import { askPeer, parseAddress, QueryListener, QueryRefused, type Transport } from '@quorate/transport/tcp';
 import type { OpenOptions } from '../arguments/options.js';
 import { until } from '../interface/cancellation.js';
 import { done } from '../interface/data-directory.js';

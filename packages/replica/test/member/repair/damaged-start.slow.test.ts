@@ -3,21 +3,18 @@ import assert from 'node:assert/strict';
 import { cpSync, existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { boot } from '@quorate/core';
+import { type DiskDone, DiskError, noTrace } from '@quorate/io';
+import { FileDisk, nodePlatform, systemClock, systemRandom, toDiskError } from '@quorate/io/node';
 import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
-import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
-import { toDiskError } from '../../../src/adapters/disk/to-disk-error.js';
-import { nodePlatform } from '../../../src/adapters/system/platform.js';
-import { systemClock, systemRandom } from '../../../src/adapters/system/system.js';
-import { boot } from '../../../src/core/boot/boot.js';
+import { readIdentity } from '@quorate/wal';
 import { memberSettings } from '../../../src/member/arguments/options.js';
 import { peerTransport } from '../../../src/member/peer-transport.js';
 import { withRepair } from '../../../src/member/repair/repair.js';
 import type { OpenDirectory } from '../../../src/member/start/open-directory.js';
 import { start } from '../../../src/member/start/start.js';
-import { type DiskDone, DiskError, noTrace } from '../../../src/seams/index.js';
-import { readIdentity } from '../../../src/wal/identity.js';
 import { contentsOf, Members, TOKEN, VALUE } from './support.js';
 
 /** The contents of a file that the disk fails to read. */

@@ -4,11 +4,11 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, truncateSyn
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
+import { type DiskDone, DiskError } from '@quorate/io';
+import { FileDisk } from '@quorate/io/node';
 import { flipBitAt, flipBitOf } from '@quorate/testkit/common/damage';
 import { waitUntil } from '@quorate/testkit/common/waiting';
-import { FileDisk } from '../../../src/adapters/disk/file-disk.js';
 import { type MemberStore, type OpenOptions, open } from '../../../src/index.js';
-import { type DiskDone, DiskError } from '../../../src/seams/index.js';
 import { VALUE } from './support.js';
 
 const SEGMENT = 'wal/0000000000000001.log';

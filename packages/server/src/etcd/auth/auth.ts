@@ -1,6 +1,7 @@
 /** Implements etcd's Auth service: users, roles and logins [E39]. permissions.ts lists the permission that each method requires. */
+
+import { LOCKED_HASH } from '@quorate/io/passwords';
 import { GRPC_CODES, type Permission as PermissionMessage, type PermissionType, SERVICES } from '@quorate/proto';
-import { LOCKED_HASH } from '@quorate/replica/machine';
 import { type AuthChange, type AuthState, type Permission, ROOT } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';
 import { type Callers, nameOf, textOf } from '../../auth/callers.js';

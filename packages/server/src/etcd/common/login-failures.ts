@@ -1,6 +1,7 @@
 /** Maps login failures to gRPC errors. */
+
+import { PasswordsBusyError } from '@quorate/io/passwords';
 import { GRPC_CODES } from '@quorate/proto';
-import { PasswordsBusyError } from '@quorate/replica/machine';
 import type { RefusedLogin } from '../../auth/password-checks.js';
 import { errorFailure, etcdFailure } from './errors.js';
 import type { RpcFailure } from './service.js';

@@ -1,7 +1,9 @@
 /** Executes the write of a call that may have a ticket (docs/internals/decisions/0041-client-sessions.md). */
+
+import type { LongListener } from '@quorate/core';
 import { GRPC_CODES } from '@quorate/proto';
 import { type SentTicket, sessionLostMessage } from '@quorate/proto/tickets';
-import { type LongListener, ownStoreOf } from '@quorate/replica/serving';
+import { ownStoreOf } from '@quorate/replica/serving';
 import { type Command, type Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { storeFailure, writeFailure } from './errors.js';

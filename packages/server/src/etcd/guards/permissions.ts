@@ -3,6 +3,8 @@
  *
  * docs/operating/users.md documents the same permissions.
  */
+
+import type { Purpose } from '@quorate/core';
 import type {
   AlarmRequest,
   AuthRoleGetRequest,
@@ -12,7 +14,6 @@ import type {
   LeaseTimeToLiveRequest,
   RangeRequest,
 } from '@quorate/proto';
-import type { Purpose } from '@quorate/replica/serving';
 import type { Demand } from '@quorate/store';
 import { nameOf } from '../../auth/callers.js';
 import { keyOf, rangeEndOf } from '../common/translate.js';

@@ -4,8 +4,10 @@
  * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
  * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions.
  */
+
+import type { Purpose } from '@quorate/core';
 import type { UserDoor } from '@quorate/replica';
-import { clusterThrough, type Purpose } from '@quorate/replica/serving';
+import { clusterThrough } from '@quorate/replica/serving';
 import type { Demand } from '@quorate/store';
 import {
   type AdmissionRefusal,

@@ -1,5 +1,6 @@
 /** Implements etcd's KV service ([E1] to [E16]). */
 import { turns } from '@quorate/grpc';
+import { nodePlatform } from '@quorate/io/node';
 import {
   type CompactionRequest,
   type CompactionResponse,
@@ -19,7 +20,6 @@ import {
 } from '@quorate/proto';
 import { isSerializable as isSerializableTxn } from '@quorate/proto/txn-parts';
 import type { ServedStore } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/machine';
 import { hasCreated, ownStoreOf, withoutPrevious } from '@quorate/replica/serving';
 import {
   type Command,

@@ -12,7 +12,7 @@
  */
 
 import { varintBytes, writeVarint } from '@quorate/common/integers';
-import { nodePlatform } from '@quorate/replica/machine';
+import { nodePlatform } from '@quorate/io/node';
 import type { KeyValue, RangeOperation, RangeResponse } from '@quorate/store';
 import type { Headers } from '../common/header.js';
 import { type DirectCall, REFERENCED_BYTES_MIN } from '../common/service.js';

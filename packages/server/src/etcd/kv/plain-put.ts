@@ -4,10 +4,11 @@
  */
 
 import { readVarint, varintBytes } from '@quorate/common/integers';
+import type { Result } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import { ProtoError, PutRequest } from '@quorate/proto';
 import type { PutWaiter } from '@quorate/replica';
-import { nodePlatform } from '@quorate/replica/machine';
-import { hasCreated, ownStoreOf, type Result } from '@quorate/replica/serving';
+import { hasCreated, ownStoreOf } from '@quorate/replica/serving';
 import { PLAIN_PUT_HEAD, type PutOperation, type Response } from '@quorate/store';
 import { writeFailure } from '../common/errors.js';
 import type { EtcdOwner } from '../common/owner.js';

@@ -14,7 +14,7 @@
  * member submits the renewal, which is always before the leader timestamps the log entry.
  */
 
-import type { Result } from '@quorate/replica/serving';
+import type { Result } from '@quorate/core';
 import type { LeaseId, Response } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { type ClockReadings, LoggedRenewals } from '../common/logged-renewals.js';

@@ -1,4 +1,7 @@
 /** Implements etcd's Maintenance service. */
+
+import { etcdDatabaseOf } from '@quorate/backup/etcd';
+import { failureToCatchUp } from '@quorate/core';
 import {
   type AlarmMember,
   type AlarmRequest,
@@ -17,8 +20,6 @@ import {
   type StatusResponse,
 } from '@quorate/proto';
 import { QuorateError, type StateSnapshot } from '@quorate/replica';
-import { etcdDatabaseOf } from '@quorate/replica/backups';
-import { failureToCatchUp } from '@quorate/replica/serving';
 import { type Alarm, type AlarmKind, type StoreHash } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { ETCD_CLUSTER_VERSION, ETCD_VERSION } from '../../common/version.js';

@@ -1,7 +1,7 @@
 /** Describes the calls of gRPC and the JSON gateway for the log of slow requests and for `quorate top`. */
 import { INT64_BYTES, readVarint, varintBytes } from '@quorate/common/integers';
+import { nodePlatform } from '@quorate/io/node';
 import { GRPC_CODES, type RequestOp, type TxnRequest } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/machine';
 import type { Phases, RequestKind } from '@quorate/replica/serving';
 import { carriesTime, PLAIN_PUT_HEAD } from '@quorate/store';
 import { NAME_BYTES_MAX, type Traffic, type TrafficSource } from '../../traffic/traffic.js';

@@ -13,7 +13,7 @@ import {
 } from '@quorate/grpc';
 import type { MethodKind } from '@quorate/proto';
 import { directDoor, type Member, type ServedDoor, type StoreRights } from '@quorate/replica';
-import { readDirectly } from '@quorate/replica/machine';
+import { readDirectly } from '@quorate/transport/tcp';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import type { Budget } from '../../budget/budget.js';
 import { Peer } from '../../listen/peer.js';

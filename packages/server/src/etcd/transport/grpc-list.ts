@@ -7,8 +7,8 @@
  * A response of any length uses about 64 KiB of memory. Sorting adds 30 bytes per key (etcd/common/sorted-lists.ts).
  */
 import { GrpcStatus, type UnaryCall } from '@quorate/grpc';
+import { nodePlatform } from '@quorate/io/node';
 import { RangeResponse } from '@quorate/proto';
-import { nodePlatform } from '@quorate/replica/machine';
 import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, type RangeWalk, SLICE_STEPS } from '@quorate/store';
 import { type List, type RpcFailure, trailersOf } from '../common/service.js';

@@ -4,10 +4,11 @@
  */
 import type { Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
+import { COMMAND_BYTES_MAX } from '@quorate/core';
 import type { GrpcServer } from '@quorate/grpc';
 import type { Member } from '@quorate/replica';
-import { readDirectly } from '@quorate/replica/machine';
-import { COMMAND_BYTES_MAX, ownerDoor } from '@quorate/replica/serving';
+import { ownerDoor } from '@quorate/replica/serving';
+import { readDirectly } from '@quorate/transport/tcp';
 import { Headers } from '../common/header.js';
 import type { EtcdOwner } from '../common/owner.js';
 import { ETCD_DEFAULTS, TXN_OPERATIONS_CEILING } from '../common/settings.js';

@@ -1,7 +1,8 @@
 /** Opens a server's member: turns the settings into the member's options, and says how it joins a cluster. */
+
+import type { Cofounder } from '@quorate/core';
 import type { JoinRequest, JoinResult, Member, NewCluster, OpenOptions, PeerOptions } from '@quorate/replica';
-import { backupReader } from '@quorate/replica/backups';
-import type { Cofounder } from '@quorate/replica/starting';
+import { backupReader } from '@quorate/replica/starting';
 import { type Address, formatAddress } from '../../config/address.js';
 import { type Config, memberOptions, runsAlone } from '../../config/settings.js';
 import type { HttpApi } from '../../http-api/api.js';

@@ -1,6 +1,6 @@
 /** The errors of the web page's calls, and their HTTP statuses. */
 import { type ErrorKind, StoreError } from '@quorate/api';
-import { PasswordsBusyError } from '@quorate/replica/machine';
+import { PasswordsBusyError } from '@quorate/io/passwords';
 import type { ErrorBody } from '@quorate/ui/protocol/common';
 
 type Extras = Pick<ErrorBody['error'], 'outcome' | 'details' | 'retryAfterMs'>;

@@ -2,8 +2,10 @@
  * The door of one call. It adds to a UserDoor all that etcd's services check themselves, so that a call of the page cannot forget it:
  * the gate, the permissions for watches and leases, and the audit log. It also enforces read-only mode.
  */
+
+import { failure, type LongListener } from '@quorate/core';
 import { type Caller, type Result, type ServedDoor, UserDoor } from '@quorate/replica';
-import { failure, type LongListener, type ServedStore, storeError } from '@quorate/replica/serving';
+import { type ServedStore, storeError } from '@quorate/replica/serving';
 import type { Command, Demand, Response, SYSTEM, Watcher, WatchOptions, WatchSink } from '@quorate/store';
 import type { Release } from '../../auth/audit.js';
 import { CallError } from '../common/errors.js';

@@ -1,9 +1,10 @@
 /** The byte-level fast path for put requests must give the same results as the path that decodes messages. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import type { Failure, Result } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import { type MessageInit, ProtoError, PutRequest, PutResponse, SERVICES } from '@quorate/proto';
 import type { MemberDoor } from '@quorate/replica';
-import { type Failure, nodePlatform, type Result } from '@quorate/replica/internal';
 import { encodeCommand, type Response } from '@quorate/store';
 import { call, doorWith, refuses, runEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';

@@ -1,7 +1,7 @@
 /** Tests lease renewals in quick succession: which ones reach the log, and what they return. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import type { Result } from '@quorate/replica/internal';
+import type { Result } from '@quorate/core';
 import { type Command, type LeaseId, type Response, renewalSlackMs } from '@quorate/store';
 import type { ClockReadings } from '../../../src/etcd/common/logged-renewals.js';
 import type { EtcdOwner } from '../../../src/etcd/common/owner.js';

@@ -13,7 +13,7 @@ import {
 } from '@quorate/api/common/call-failures';
 import { type NumberedWrite, Numbering, type Setback } from '@quorate/api/store/numbering';
 import { type CallFacts, decide, mayLeave, setbackOf } from '@quorate/api/store/retries';
-import type { Failure, Result } from '@quorate/replica/internal';
+import type { Failure, Result } from '@quorate/core';
 import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import { comparable } from '@quorate/store/reference/model-format';

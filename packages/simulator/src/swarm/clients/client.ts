@@ -2,7 +2,7 @@
  * A simulated client. It sends one operation at a time to any member, using a few keys and unique values, and records each request with
  * its timing and response.
  */
-import type { Result } from '@quorate/replica/internal';
+import type { Result } from '@quorate/core';
 import { type Command, encodeCommand, type KeyValue, type Response, rangeOf } from '@quorate/store';
 import { describeOperation, type Operation, type OperationKind } from '../../checks/history.js';
 import type { PastReads } from '../../checks/past.js';

@@ -3,7 +3,7 @@
  * leases, requests compactions and reads ranges linearizably. The reference model (checks/oracle.ts) verifies the responses.
  */
 
-import type { Result } from '@quorate/replica/internal';
+import type { Result } from '@quorate/core';
 import { encodeCommand, type Response } from '@quorate/store';
 import { comparable } from '@quorate/store/reference/model-format';
 import type { Oracle } from '../../checks/oracle.js';

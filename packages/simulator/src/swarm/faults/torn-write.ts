@@ -9,7 +9,7 @@
  * 5. `victim` restarts and campaigns, but can reach only `away` and `last`. Their votes must not make it the leader.
  */
 
-import { nodePlatform } from '@quorate/replica/internal';
+import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, putOf } from '@quorate/store';
 import type { SimulatedMember } from '../../world/member.js';
 import { linksBetween } from './cuts.js';

@@ -1,5 +1,7 @@
 /** Crashes a member in the middle of its work: before a disk operation or a send, or at a trace event. */
-import type { MemoryDisk, TraceEventName, Tracer } from '@quorate/replica/internal';
+
+import type { TraceEventName, Tracer } from '@quorate/io';
+import type { MemoryDisk } from '@quorate/io/virtual';
 import { Violation } from '../../checks/violation.js';
 import type { Life } from '../life.js';
 import type { Stream } from '../random.js';

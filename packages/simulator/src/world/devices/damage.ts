@@ -6,7 +6,7 @@
  * frames, because the log then looks as if they had never been written. The last log segment is therefore never deleted on its own, and its
  * sectors are never zeroed.
  */
-import type { MemoryDisk } from '@quorate/replica/internal';
+import type { MemoryDisk } from '@quorate/io/virtual';
 import type { Stream } from '../random.js';
 
 export type DamageKind = 'lost-log' | 'lost-segment' | 'bit-rot';

@@ -1,5 +1,5 @@
 /** Wraps a member's disk so that the simulation can crash or pause the member whenever an operation starts or completes. */
-import type { Disk, DiskDone } from '@quorate/replica/internal';
+import type { Disk, DiskDone } from '@quorate/io';
 
 export interface DiskGate {
   /** Called before an operation starts. Returns false to drop the operation because the member has crashed. */

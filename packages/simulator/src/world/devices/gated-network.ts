@@ -1,5 +1,7 @@
 /** Wraps a member's network so that the simulation can crash the member just before it sends a frame. */
-import type { MemoryEndpoint, Network } from '@quorate/replica/internal';
+
+import type { Network } from '@quorate/io';
+import type { MemoryEndpoint } from '@quorate/transport/virtual';
 import type { Life } from '../life.js';
 
 /** `crashes` is called before each send. If it returns true, the process has ended and the frame is dropped. */

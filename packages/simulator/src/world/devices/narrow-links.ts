@@ -2,7 +2,7 @@
  * Gives links a bandwidth. The channels of a link take turns packet by packet, as TCP connections share a line, so a heartbeat overtakes a
  * large frame on another channel.
  */
-import type { Channel } from '@quorate/replica/internal';
+import type { Channel } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
 
 const PACKET_BYTES = 1_500;

@@ -3,14 +3,7 @@
  * alive. The owner therefore renews its lock on the directory periodically. Another process may take over the directory if the renewals
  * stop for long enough.
  */
-import {
-  DiskError,
-  type EventLoop,
-  type ForeignClaims,
-  HeldDirectory,
-  type Ownership,
-  Takeover,
-} from '@quorate/replica/internal';
+import { DiskError, type EventLoop, type ForeignClaims, HeldDirectory, type Ownership, Takeover } from '@quorate/io';
 import type { Scenario } from '../scenario.js';
 import type { EventQueue } from '../schedule.js';
 

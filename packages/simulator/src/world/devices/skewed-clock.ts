@@ -1,5 +1,5 @@
 /** A member's skewed clock, which runs fast or slow by the same factor as the member's ticks. */
-import type { Clock } from '@quorate/replica/internal';
+import type { Clock } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
 
 export class SkewedClock implements Clock {

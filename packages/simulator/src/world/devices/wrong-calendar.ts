@@ -2,7 +2,7 @@
  * A member's date. One member of a cluster is ahead and one is behind, each by an amount that changes now and then. No key may expire
  * early because of that (date-marks.ts in @quorate/replica).
  */
-import type { Calendar } from '@quorate/replica/internal';
+import type { Calendar } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
 
 /** The first moment of 2030. */

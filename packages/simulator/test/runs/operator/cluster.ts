@@ -1,26 +1,23 @@
 /** A small cluster whose members run the real uploader. A run has several, each on a network of its own, and they share one bucket. */
-import { Archive, type BackupKey } from '@quorate/archive';
-import { ContinuousBackup, type UploadLimits } from '@quorate/replica/backups';
+import { Archive, type BackupKey, ContinuousBackup, type UploadLimits } from '@quorate/backup';
 import {
   type Booted,
   boot,
   type Driver,
   type DriverSeams,
-  gatedInput,
-  MemoryDisk,
-  type MemoryEndpoint,
-  MemoryNetwork,
-  nodePlatform,
-  noTrace,
   peerChecks,
   restoredState,
   type StateMachine,
-  VERSIONS,
   walkBoot,
   wireDriver,
   writeRestoredDirectory,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import { noTrace } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { MemoryDisk } from '@quorate/io/virtual';
 import { encodeCommand, putOf } from '@quorate/store';
+import { gatedInput, type MemoryEndpoint, MemoryNetwork } from '@quorate/transport/virtual';
+import { VERSIONS } from '@quorate/transport/wire';
 import type { FaultyBucket } from '../../../src/backups/bucket.js';
 import { require } from '../../../src/checks/violation.js';
 import type { EventLog } from '../../../src/world/event-log.js';

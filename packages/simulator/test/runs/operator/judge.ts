@@ -14,10 +14,12 @@ import {
   type BackupKey,
   type Catalog,
   MemoryBucket,
+  type RebuildOptions,
+  type Rebuilt,
   readCatalog,
+  rebuild,
   type Target,
-} from '@quorate/archive';
-import { type RebuildOptions, type Rebuilt, rebuild } from '@quorate/replica/backups';
+} from '@quorate/backup';
 import { require } from '../../../src/checks/violation.js';
 import type { OperatedCluster, Site } from './cluster.js';
 import { contentOf, type ModelState } from './model.js';

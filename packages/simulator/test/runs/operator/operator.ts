@@ -1,7 +1,15 @@
 /** The things that an operator does to clusters and their bucket, on purpose or by mistake. */
-import { ArchiveError, BackupKey, deleteTimeline, planPrune, type Target } from '@quorate/archive';
-import { branchingDirectory, renew } from '@quorate/replica/backups';
-import { nodePlatform, StateMachine } from '@quorate/replica/internal';
+import {
+  ArchiveError,
+  BackupKey,
+  branchingDirectory,
+  deleteTimeline,
+  planPrune,
+  renew,
+  type Target,
+} from '@quorate/backup';
+import { StateMachine } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
 import type { Stream } from '../../../src/world/random.js';
 import { OperatedCluster, type Site } from './cluster.js';
 import { RestoreJudge } from './judge.js';

@@ -3,7 +3,7 @@
  * the rules. Retention lasts seconds here, so that a run passes through several windows.
  */
 import { setImmediate } from 'node:timers/promises';
-import type { UploadLimits } from '@quorate/replica/backups';
+import type { UploadLimits } from '@quorate/backup';
 import { FaultyBucket } from '../../../src/backups/bucket.js';
 import { require } from '../../../src/checks/violation.js';
 import { failureOf, type RunResult } from '../../../src/swarm/run.js';

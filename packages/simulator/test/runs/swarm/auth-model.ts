@@ -7,8 +7,9 @@
  *
  * The rule `denied answer` covers reads: no caller gets a response that the committed permissions deny [P1].
  */
+
+import { containsCommand, raisedTo, type StateMachine } from '@quorate/core';
 import type { Entry, MemberId } from '@quorate/raft';
-import { containsCommand, raisedTo, type StateMachine } from '@quorate/replica/internal';
 import {
   type AuthOperation,
   type Command,

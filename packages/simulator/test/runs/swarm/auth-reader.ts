@@ -2,7 +2,7 @@
  * A client that reads as a random user or anonymously. As in a server, each read passes the member's ClientGate and is then judged on the
  * state that answers. The reader prefers members that are joining or have just restarted, because those know the least.
  */
-import { behindOf, ClientGate, type Replica, type Result } from '@quorate/replica/internal';
+import { behindOf, ClientGate, type Replica, type Result } from '@quorate/core';
 import { rangeOf } from '@quorate/store';
 import type { SimulatedMember } from '../../../src/world/member.js';
 import type { Stream } from '../../../src/world/random.js';

@@ -12,15 +12,15 @@ import {
   type BootstrapPlan,
   type Cofounder,
   type Finding,
-  idsOf,
-  MemoryNetwork,
-  nodePlatform,
   RESTORED_PREFIX,
   recordOf,
   restoredState,
   StateMachine,
   writeRestoredDirectory,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import { idsOf } from '@quorate/replica/internal';
+import { MemoryNetwork } from '@quorate/transport/virtual';
 import { require } from '../../../src/checks/violation.js';
 import { failureOf, plainScenarioOf, type RunResult } from '../../../src/swarm/run.js';
 import { EventLog } from '../../../src/world/event-log.js';

@@ -5,7 +5,7 @@
  *
  * run.ts cannot check this, because it heals every fault, and its new requests fill the log.
  */
-import type { AdminOperation, Result } from '@quorate/replica/internal';
+import type { AdminOperation, Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';

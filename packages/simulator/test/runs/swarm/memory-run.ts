@@ -8,7 +8,7 @@
  * alarm, so such a run checks only the memory.
  */
 
-import type { Replica } from '@quorate/replica/internal';
+import type { Replica } from '@quorate/core';
 import { type Command, EVERY_KEY_FROM, encodeCommand, type Operation, putOf, rangeOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { Nemesis } from '../../../src/swarm/faults/nemesis.js';

@@ -11,19 +11,11 @@ import {
   type Cofounder,
   type Driver,
   type Finding,
-  FORMER_IDENTITY_FILE,
   foundersToken,
   type HaltReason,
-  IDENTITY_FILE,
-  idsOf,
   type JoinAnswer,
   type JoiningMember,
-  MemoryDisk,
-  type MemoryEndpoint,
-  type MemoryNetwork,
   mayBootstrap,
-  nodePlatform,
-  noTrace,
   type PeerView,
   peerChecks,
   type Replica,
@@ -33,7 +25,13 @@ import {
   type WaitingStep,
   walkBoot,
   wireDriver,
-} from '@quorate/replica/internal';
+} from '@quorate/core';
+import { noTrace } from '@quorate/io';
+import { nodePlatform } from '@quorate/io/node';
+import { MemoryDisk } from '@quorate/io/virtual';
+import { idsOf } from '@quorate/replica/internal';
+import type { MemoryEndpoint, MemoryNetwork } from '@quorate/transport/virtual';
+import { FORMER_IDENTITY_FILE, IDENTITY_FILE } from '@quorate/wal';
 import { BOOTSTRAP_TIMES } from '../../../src/world/bootstrap.js';
 import type { EventLog } from '../../../src/world/event-log.js';
 import { MemberLoop } from '../../../src/world/member-loop.js';

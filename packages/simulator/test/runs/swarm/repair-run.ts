@@ -8,7 +8,7 @@
  *
  * Copies spread the damage, and a restart may heal it, so the rule looks at each member's memory and not at who was damaged first.
  */
-import type { Replica } from '@quorate/replica/internal';
+import type { Replica } from '@quorate/core';
 import { type Command, encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { MembershipFaults } from '../../../src/swarm/faults/membership.js';

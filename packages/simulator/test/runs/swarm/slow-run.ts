@@ -2,7 +2,7 @@
  * Checks that a cluster with the default timeouts keeps working while its disks or links are slow, and that this patience does not delay
  * the replacement of a dead leader. The other runs demand progress only after their faults have ended.
  */
-import type { Result } from '@quorate/replica/internal';
+import type { Result } from '@quorate/core';
 import { encodeCommand, putOf } from '@quorate/store';
 import { require } from '../../../src/checks/violation.js';
 import { signalEnd } from '../../../src/swarm/faults/signs.js';

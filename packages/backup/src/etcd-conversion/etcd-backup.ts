@@ -1,0 +1,158 @@
+/** Opens a snapshot of etcd, or the data directory of a stopped etcd, and presents it as a Quorate backup. */
+import { createHash, randomUUID } from 'node:crypto';
+import { existsSync, readFileSync, type Stats } from 'node:fs';
+import { type FileHandle, open, rm } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { setImmediate } from 'node:timers/promises';
+import { inspect } from 'node:util';
+import { COMMAND_BYTES_MAX } from '@quorate/core';
+import { EtcdFileError } from '@quorate/etcd-files/bolt-format';
+import { LOG_ADVICE, requireApplied } from '@quorate/etcd-files/etcd-log';
+import { FileWindow } from '@quorate/etcd-files/file-window';
+import { DIGEST_BYTES, hasDigestSize, sealed } from '@quorate/etcd-files/seal';
+import { BCRYPT_COSTS } from '@quorate/io/passwords';
+import type { SnapshotHeader } from '@quorate/wal';
+import { EtcdDatabase } from './from-etcd.js';
+
+const TRANSFER_BYTES = 1024 * 1024;
+const NAMED_KEYS_MAX = 10;
+const DATABASE = ['member', 'snap', 'db'];
+
+export interface EtcdBackup {
+  readonly header: SnapshotHeader;
+  /** Whether the source had a good SHA-256, or is a data directory. */
+  readonly isWhole: boolean;
+  /** Yields the backup, once. It ends with a SHA-256 if `isWhole` is true. */
+  pieces(): AsyncGenerator<Uint8Array>;
+  /** Like pieces(), but yields only the serialised state, for a reader in this process. */
+  state(): AsyncGenerator<Uint8Array>;
+  /** The things that the operator should know, in a sentence each. They are known after pieces(). */
+  readonly warnings: () => readonly string[];
+  close(): Promise<void>;
+}
+
+/** Returns the path of the database in etcd's data directory, or undefined if there is none. */
+export function etcdDatabaseIn(dir: string): string | undefined {
+  const file = path.join(dir, ...DATABASE);
+  return existsSync(file) ? file : undefined;
+}
+
+/** Rejects with an EtcdFileError, or an error of the system. */
+export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
+  const inDirectory = etcdDatabaseIn(source);
+  const file = inDirectory ?? source;
+  const log = path.join(file, '..', '..', 'wal');
+  if (inDirectory !== undefined && !existsSync(log)) {
+    throw new EtcdFileError(`its log is not in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`);
+  }
+  // A database that is named directly still lacks what its log has.
+  const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE)) && existsSync(log);
+  return await read(await open(file, 'r'), hasLog ? log : undefined);
+}
+
+/** Copies a stream to a file without a name, because a database is read at many positions. */
+export async function spoolEtcdBackup(pieces: AsyncIterable<Uint8Array>): Promise<EtcdBackup> {
+  const file = path.join(tmpdir(), `quorate-etcd-snapshot-${randomUUID()}`);
+  const handle = await open(file, 'wx+', 0o600);
+  try {
+    await rm(file);
+    for await (const piece of pieces) await handle.writeFile(piece);
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+  return await read(handle, undefined);
+}
+
+async function read(handle: FileHandle, log: string | undefined): Promise<EtcdBackup> {
+  try {
+    const before = await handle.stat();
+    if (log !== undefined) requireStopped(before);
+    const hasDigest = hasDigestSize(before.size);
+    const digest = hasDigest ? await checkedDigest(handle, before.size - DIGEST_BYTES) : undefined;
+    const database = new EtcdDatabase(new FileWindow(handle.fd, before.size - (hasDigest ? DIGEST_BYTES : 0)));
+    if (log !== undefined) requireApplied(log, database.applied);
+    const indexing = database.index(digest ?? (await digestOf(handle, database.usedBytes)));
+    let step = indexing.next();
+    for (; step.done !== true; step = indexing.next()) await setImmediate();
+    async function* paced(pieces: Iterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+      for (const piece of pieces) {
+        yield piece;
+        await setImmediate();
+      }
+      if ((await handle.stat()).mtimeMs !== before.mtimeMs) throw new EtcdFileError('it changed while it was read');
+    }
+    const isWhole = hasDigest || log !== undefined;
+    return {
+      header: step.value,
+      isWhole,
+      pieces: () => (isWhole ? sealed(paced(database.pieces())) : paced(database.pieces())),
+      state: () => paced(database.state()),
+      warnings: () => warningsOf(database, hasDigest),
+      close: () => handle.close(),
+    };
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+function warningsOf(
+  { orphans, members, isCorrupt, lockedOut, oversized }: EtcdDatabase,
+  isSnapshot: boolean,
+): readonly string[] {
+  const warnings: string[] = [];
+  if (orphans > 0) warnings.push(`${orphans} keys name a lease that etcd does not have; they get none`);
+  if (oversized.length > 0) {
+    const names = oversized
+      .slice(0, NAMED_KEYS_MAX)
+      .map((key) => inspect(Buffer.from(key, 'latin1').toString(), { maxStringLength: 200, breakLength: Infinity }));
+    const rest = oversized.length > names.length ? ', …' : '';
+    warnings.push(
+      `${oversized.length} keys are larger than the ${COMMAND_BYTES_MAX} bytes of a request, so they can be read, but not written or imported again at that size: ${names.join(', ')}${rest}`,
+    );
+  }
+  if (isCorrupt) warnings.push('etcd has the alarm CORRUPT: the member that wrote this may have wrong data');
+  if (lockedOut > 0) {
+    warnings.push(`${lockedOut} users need a new password: their hashes have a bcrypt cost above ${BCRYPT_COSTS.max}`);
+  }
+  if (!isSnapshot && members > 1) {
+    warnings.push(
+      `this is the data of one of ${members} members, and lacks the writes that the others acknowledged without it: restore every member from one file of \`etcdctl snapshot save\``,
+    );
+  }
+  return warnings;
+}
+
+/** Finds etcd's lock on its database. Only Linux lists locks, and not those of other containers. */
+function requireStopped({ ino, dev }: Stats): void {
+  if (!existsSync('/proc/locks')) return;
+  const place = `${hex((dev >>> 8) & 0xfff)}:${hex((dev & 0xff) | ((dev >>> 12) & 0xfff00))}:${ino}`;
+  const [, pid] = new RegExp(`FLOCK +\\S+ +WRITE +(\\d+) +${place} `).exec(readFileSync('/proc/locks', 'latin1')) ?? [];
+  if (pid !== undefined)
+    throw new EtcdFileError(`process ${pid} is using it: stop etcd, or run \`etcdctl snapshot save\``);
+}
+
+function hex(value: number): string {
+  return value.toString(16).padStart(2, '0');
+}
+
+async function checkedDigest(handle: FileHandle, bytes: number): Promise<Buffer> {
+  const digest = await digestOf(handle, bytes);
+  const { buffer } = await handle.read(Buffer.alloc(DIGEST_BYTES), 0, DIGEST_BYTES, bytes);
+  if (!digest.equals(buffer)) throw new EtcdFileError('its SHA-256 does not match: it is damaged or truncated');
+  return digest;
+}
+
+async function digestOf(handle: FileHandle, bytes: number): Promise<Buffer> {
+  const digest = createHash('sha256');
+  const buffer = Buffer.allocUnsafeSlow(TRANSFER_BYTES);
+  for (let position = 0; position < bytes; ) {
+    const { bytesRead } = await handle.read(buffer, 0, Math.min(TRANSFER_BYTES, bytes - position), position);
+    if (bytesRead === 0) throw new EtcdFileError('it became shorter while it was read');
+    digest.update(buffer.subarray(0, bytesRead));
+    position += bytesRead;
+  }
+  return digest.digest();
+}

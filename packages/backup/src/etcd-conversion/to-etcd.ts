@@ -1,0 +1,126 @@
+/** Turns a frozen state into a database that etcd restores, in slices of bounded work. */
+
+import { type FrozenState, framedState } from '@quorate/core';
+import { writeAppendix } from '@quorate/etcd-files/appendix';
+import { authBuckets, coversKeys } from '@quorate/etcd-files/auth-rows';
+import { PAUSE, rowOf, type WrittenBucket, type WrittenRow, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { messageOf } from '@quorate/etcd-files/fields';
+import { encodeRevision, keyRowsOf } from '@quorate/etcd-files/key-rows';
+import { nodePlatform } from '@quorate/io/node';
+import { LOCKED_HASH } from '@quorate/io/passwords';
+import type { FrozenStore } from '@quorate/store';
+import { sortedPlaces } from '@quorate/store/snapshot/version-order';
+import type { DirectoryIds } from '@quorate/wal';
+
+/** Number of leases that are handled between two pauses. */
+const SLICE_LEASES = 4096;
+const NAMES_SHOWN_MAX = 20;
+
+/**
+ * Yields the database and its appendix, without the padding and the SHA-256 that end a snapshot. A piece may be empty.
+ *
+ * The buckets of members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
+ */
+export function* etcdDatabaseOf(ids: DirectoryIds, state: FrozenState): Generator<Uint8Array, void> {
+  const { store } = state;
+  const versions = yield* paused(store.orderVersions());
+  const leases = yield* paused(sortLeases(store.control.leases));
+  const marks = store.compactRevision === 0 ? [] : ['finishedCompactRev', 'scheduledCompactRev'];
+  const meta = marks.map((name) => rowOf(Buffer.from(name), encodeRevision(store.compactRevision)));
+  yield* writeBolt([
+    empty('alarm'),
+    ...authBuckets(store.control.auth, LOCKED_HASH),
+    empty('cluster'),
+    { name: 'key', rows: () => keyRowsOf(versions) },
+    { name: 'lease', rows: () => leaseRows(leases) },
+    empty('members'),
+    empty('members_removed'),
+    { name: 'meta', rows: () => meta.values() },
+  ]);
+  yield* writeAppendix(versions, framedState(nodePlatform, ids, state.metadata, state.chunks({ hasKeys: false })));
+}
+
+function empty(name: string): WrittenBucket {
+  return { name, rows: () => [].values() };
+}
+
+function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
+  for (let step = work.next(); ; step = work.next()) {
+    if (step.done === true) return step.value;
+    yield PAUSE;
+  }
+}
+
+/** The leases in typed arrays, because their objects might not fit the heap. `places` has their indexes in order. */
+interface SortedLeases {
+  readonly ids: BigInt64Array;
+  readonly seconds: Float64Array;
+  readonly places: Uint32Array;
+}
+
+/** Sorts by the bytes of the id, as bbolt needs, so negative ids come last. */
+function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, SortedLeases> {
+  const { size } = all;
+  const [ids, seconds] = [new BigInt64Array(size), new Float64Array(size)];
+  const [lows, highs] = [new Uint32Array(size), new Uint32Array(size)];
+  let at = 0;
+  for (const { lease, ttlSeconds } of all) {
+    ids[at] = lease;
+    seconds[at] = ttlSeconds;
+    lows[at] = Number(BigInt.asUintN(32, lease));
+    highs[at] = Number(BigInt.asUintN(32, lease >> 32n));
+    if (++at % SLICE_LEASES === 0) yield;
+  }
+  const places = yield* sortedPlaces(size, [
+    [lows, 2 ** 32 - 1],
+    [highs, 2 ** 32 - 1],
+  ]);
+  return { ids, seconds, places };
+}
+
+/** The rows have no remaining time, because an etcd without lease checkpoints would renew the lease by that time for ever. */
+function* leaseRows({ ids, seconds, places }: SortedLeases): Generator<WrittenRow, void> {
+  for (const place of places) {
+    const lease = ids[place] as bigint;
+    const key = Buffer.allocUnsafe(8);
+    key.writeBigInt64BE(lease);
+    yield rowOf(
+      key,
+      messageOf([
+        [1, lease],
+        [2, BigInt(seconds[place] as number)],
+      ]),
+    );
+  }
+}
+
+/** Says, in a sentence each, what an etcd loses when it restores this state. */
+export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
+  let [ofKeys, ofUsers] = [0, 0];
+  for (const { ttlMs, user } of control.leases) {
+    if (ttlMs !== undefined) ofKeys++;
+    if (user !== undefined) ofUsers++;
+  }
+  const lockedOut = [...control.auth.users.values()].filter(
+    ({ passwordHash }) => passwordHash !== LOCKED_HASH && !/^(?:$|\$2)/.test(passwordHash),
+  );
+  const roles = [...control.auth.roles.values()].filter(({ permissions }) => !permissions.every(coversKeys));
+  const losses: readonly (readonly [number, string])[] = [
+    [
+      lockedOut.length,
+      `these users need a new password at etcd, which checks only bcrypt hashes: ${namesOf(lockedOut)}`,
+    ],
+    [roles.length, `these roles lose the permissions backup and monitor: ${namesOf(roles)}`],
+    [control.leases.size, 'every lease gets its whole time to live again'],
+    [ofKeys, 'keys with ttlMs get that time again, rounded up to seconds'],
+    [ofUsers, 'leases have no owner'],
+    [control.alarms.length, 'the alarms are cleared'],
+    [1, 'changes have no date and no author'],
+  ];
+  return losses.flatMap(([count, loss]) => (count > 0 ? [loss] : []));
+}
+
+function namesOf(all: readonly { readonly name: string }[]): string {
+  const names = all.slice(0, NAMES_SHOWN_MAX).map(({ name }) => Buffer.from(name, 'latin1').toString());
+  return `${names.join(', ')}${all.length > names.length ? ` and ${all.length - names.length} more` : ''}`;
+}

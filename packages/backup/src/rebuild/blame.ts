@@ -1,0 +1,110 @@
+/**
+ * Decides which full is wrong. A leader whose memory is damaged uploads a full with sound files and a fitting hash, and a replay from that
+ * full then misses every sound one. Only the members' checks, whose results are in the log, tell the two sides apart.
+ */
+
+import type { CheckRecord } from '@quorate/core';
+import { ArchiveError, type ArchiveErrorDetails } from '../common/errors.js';
+import type { StoredFullRecord } from '../format/archive.js';
+
+export type NamedFull = StoredFullRecord & { readonly name: string };
+
+export interface Evidence {
+  /** The fulls of a replay, which has started from the first. */
+  readonly fulls: readonly NamedFull[];
+  /** The first full whose state the replay has not given. */
+  readonly unmatched: NamedFull | undefined;
+  /** The results that the replay has passed, in their order. */
+  readonly checks: readonly CheckRecord[];
+  /** Reads the id of the member that has uploaded a full. */
+  readonly memberOf: (full: NamedFull) => Promise<number>;
+}
+
+/** A member that a check has found to differ. Without a majority, every compared member differs, and the check says nothing of who is right. */
+interface Suspect {
+  readonly name: string;
+  readonly hasMajority: boolean;
+}
+
+/** A rehearsal's finding that some fulls are wrong, or may be. */
+export class Blame extends ArchiveError {
+  /** The fulls of members that a majority has found to differ. */
+  readonly outvoted: readonly string[];
+  /** The fulls of which nothing says whether they are right. */
+  readonly conflicting: readonly string[];
+
+  constructor(
+    message: string,
+    outvoted: readonly NamedFull[],
+    conflicting: readonly NamedFull[],
+    details?: ArchiveErrorDetails,
+  ) {
+    super('damaged', message, { ...details, choices: [...conflicting, ...outvoted].map(({ name }) => name) });
+    this.outvoted = outvoted.map(({ name }) => name);
+    this.conflicting = conflicting.map(({ name }) => name);
+  }
+}
+
+/** Only the first check that has compared the member after `index` counts. */
+function suspectAfter(index: number, id: number, checks: readonly CheckRecord[]): Suspect | undefined {
+  for (const { members, differing } of checks.filter((check) => check.index >= index)) {
+    const member = members.find((one) => one.id === id);
+    const hasMajority = members.some(({ result }) => result === 'equal');
+    if (member?.result === 'different' || differing.includes(id))
+      return { name: member?.name ?? String(id), hasMajority };
+    if (member?.result === 'equal') break;
+  }
+  return undefined;
+}
+
+async function suspectsOf({ fulls, checks, memberOf }: Evidence): Promise<ReadonlyMap<NamedFull, Suspect>> {
+  const suspects = new Map<NamedFull, Suspect>();
+  if (checks.every(({ result, differing }) => result !== 'different' && differing.length === 0)) return suspects;
+  for (const full of fulls) {
+    const suspect = suspectAfter(full.index, await memberOf(full), checks);
+    if (suspect !== undefined) suspects.set(full, suspect);
+  }
+  return suspects;
+}
+
+function from(suspect: Suspect | undefined): string {
+  return `comes from the member ${suspect?.name}, which a check then found to differ`;
+}
+
+/** Returns the warning of a restore that has replayed a verdict on its full. Release 0.6.0 leaves no note of that in the bucket. */
+export function replayedCaveats(
+  { name, index }: NamedFull,
+  memberId: number,
+  checks: readonly CheckRecord[],
+): string[] {
+  const suspect = suspectAfter(index, memberId, checks);
+  return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
+}
+
+/** Returns undefined if the fulls agree, and the last one is beyond suspicion or confirmed by one that is. */
+export async function blame(evidence: Evidence): Promise<Blame | undefined> {
+  const { fulls, unmatched } = evidence;
+  const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
+  const [first] = fulls as [NamedFull];
+  const last = agreeing.at(-1) ?? first;
+  const suspects = await suspectsOf(evidence);
+  const outvoted = fulls.filter((full) => suspects.get(full)?.hasMajority === true);
+  const conflicting = fulls.filter((full) => suspects.get(full)?.hasMajority === false);
+  const suspect = `${last.name} ${from(suspects.get(last))}`;
+  if (unmatched === undefined) {
+    if (suspects.size < fulls.length) return undefined;
+    return new Blame(`${suspect}, and no other full backup confirms it`, outvoted, conflicting, { file: last.name });
+  }
+  const difference = `${unmatched.name} does not have the state that a replay from ${first.name} gives`;
+  if (agreeing.every((full) => outvoted.includes(full)) && outvoted.includes(last) && !suspects.has(unmatched)) {
+    const problem = `${suspect}, and does not lead to ${unmatched.name}: restore no moment between the two from it`;
+    return new Blame(problem, outvoted, conflicting, { file: last.name });
+  }
+  if (outvoted.includes(unmatched) && !suspects.has(last)) {
+    // The replay has only loaded the first full, and has compared it with nothing.
+    const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
+    return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, outvoted, conflicting, details);
+  }
+  const problem = `${difference}: one of the two is wrong, and no check of the members says which`;
+  return new Blame(problem, outvoted, [...new Set([last, unmatched, ...conflicting])]);
+}

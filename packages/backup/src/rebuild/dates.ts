@@ -1,0 +1,34 @@
+/**
+ * Finds a time between two marks by the log's own date entries.
+ *
+ * Marks live in a member's memory until they are uploaded. A restart loses them, and a long outage thins them out, so one mark may follow
+ * hours of writes. The date entries are in the log itself, and give each write the second that it has in the store's history.
+ */
+
+import { dateIn } from '@quorate/core';
+import type { LogEntry } from '../format/log-file.js';
+
+const SECOND_MS = 1_000;
+
+export interface DatedEntries {
+  readonly entries: readonly LogEntry[];
+  /** The end of the second in which the last of these writes was made. */
+  readonly timeMs: number;
+}
+
+/** Returns the leading entries whose second has ended by `timeMs`, if any. `latestMs` is the store's date before the first entry. */
+export function entriesUntil(
+  entries: readonly LogEntry[],
+  latestMs: number | undefined,
+  timeMs: number,
+): DatedEntries | undefined {
+  let endMs = latestMs === undefined ? undefined : latestMs + SECOND_MS;
+  let found = { count: 0, timeMs };
+  for (const [count, { type, data }] of entries.entries()) {
+    const second = type === 'normal' ? dateIn(data) : undefined;
+    if (second === undefined) continue;
+    if (endMs !== undefined && endMs <= timeMs) found = { count, timeMs: endMs };
+    endMs = Math.max(endMs ?? 0, (second + 1) * SECOND_MS);
+  }
+  return found.count === 0 ? undefined : { entries: entries.slice(0, found.count), timeMs: found.timeMs };
+}

@@ -1,0 +1,32 @@
+/** A revision is not the whole state: changes of users and roles take none, so a restore to a revision can undo one unnoticed. */
+
+import { containsCommand } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import { commandIn } from '@quorate/store';
+import { ArchiveError, BucketError } from '../common/errors.js';
+import type { Moment } from '../common/moment.js';
+import type { Reading } from '../read/reading.js';
+
+const ADVICE = 'Restore with --at or --latest, or check the users before clients connect';
+const NAMED_MAX = 5;
+
+/** Returns a warning if users or roles changed after `moment`, and before the log's next mark with a higher revision. */
+export async function userChangesLeftOut(reading: Reading, moment: Moment): Promise<readonly string[]> {
+  const changes = new Set<string>();
+  try {
+    for await (const { data } of reading.entriesAtRevision(moment)) {
+      const operation = containsCommand(data) ? commandIn(nodePlatform, data)?.operation : undefined;
+      if (operation?.kind !== 'auth') continue;
+      const name = 'user' in operation ? operation.user : 'role' in operation ? operation.role : undefined;
+      changes.add(name === undefined ? operation.change : `${operation.change} ${JSON.stringify(name)}`);
+    }
+  } catch (error) {
+    // Damage after the moment is often the very reason for this restore, and must not stop it.
+    if (!(error instanceof ArchiveError || error instanceof BucketError)) throw error;
+    changes.add('any in a file that cannot be read');
+  }
+  if (changes.size === 0) return [];
+  const more = changes.size > NAMED_MAX ? ` and ${changes.size - NAMED_MAX} more` : '';
+  const list = `${[...changes].slice(0, NAMED_MAX).join(', ')}${more}`;
+  return [`revision ${moment.revision} leaves out changes of users and roles that followed it: ${list}. ${ADVICE}`];
+}

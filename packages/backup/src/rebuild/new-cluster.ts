@@ -1,0 +1,63 @@
+/** Turns a rebuilt state into the first state of a new cluster. The members are replaced later (core/src/state/restore.ts). */
+import { randomBytes } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import { assert } from '@quorate/common/assert';
+import { Directory } from '@quorate/core';
+import type { TraceEvents } from '@quorate/io';
+import { type Command, REVISION_MAX, type Store, SYSTEM } from '@quorate/store';
+import { ArchiveError } from '../common/errors.js';
+import type { Rebuilt } from './rebuild.js';
+import { REVISION_GAP } from './revision-gap.js';
+
+/**
+ * The distance to the restored revision also grows with the backup's age, faster than any cluster writes. A restored cluster may be lost before its first upload,
+ * and the next restore, which reads the same bucket, must begin above that cluster's revisions.
+ */
+const REVISIONS_PER_MS = 1_000;
+/** A year. A wrong clock thus costs less than 1 % of REVISION_MAX. */
+const AGE_MAX_MS = 365 * 86_400_000;
+
+const SWEEP_KEYS = 20_000;
+
+const ADVICE =
+  'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
+  'do not handle the failure of a watch';
+
+/** Changes `rebuilt.state`, and returns what an operator must know about the restore. */
+export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promise<TraceEvents['restored']> {
+  const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
+  const { store } = state;
+  const ageMs = Math.min(AGE_MAX_MS, Math.max(0, Math.floor(nowMs - newestTimeMs)));
+  const raisedRevision = Math.max(highestRevision, store.revision) + REVISION_GAP + ageMs * REVISIONS_PER_MS;
+  if (raisedRevision > REVISION_MAX) {
+    throw new ArchiveError(
+      'out-of-range',
+      `the bucket has revision ${highestRevision}, which is too high to be raised`,
+    );
+  }
+  // An alarm names a member of the old cluster, and would refuse writes. The new leader raises its own if the quota is still exceeded.
+  for (const alarm of store.alarms()) applyAsSystem(store, { kind: 'alarm', action: 'deactivate', ...alarm });
+  // The backup holds the old key, so any of its readers could sign tokens.
+  if (store.auth.isEnabled) {
+    applyAsSystem(store, { kind: 'auth', change: 'rotate-key', tokenKey: randomBytes(store.auth.tokenKey.length) });
+  }
+  store.raiseRevision(raisedRevision - store.revision);
+  // The compacted history would otherwise count towards the new cluster's quota.
+  while (store.sweep(SWEEP_KEYS)) await setImmediate();
+  const at = new Date(moment.timeMs).toISOString();
+  return { timeline, at, revision: moment.revision, raisedRevision, keys: store.keyCount, advice: ADVICE };
+}
+
+/**
+ * Returns a member directory that names the new cluster's parent. The parent is the timeline that the restore replaces, even if the state
+ * has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
+ */
+export function branchingDirectory({ state, timeline, replaced }: Rebuilt): Directory {
+  const branch = { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 };
+  return Directory.of([], branch, state.directory.places);
+}
+
+function applyAsSystem(store: Store, operation: Command['operation']): void {
+  const { response } = store.apply({ operation, limits: undefined, author: SYSTEM });
+  assert(response.kind !== 'error', `the restored store refuses an operation of the kind ${operation.kind}`);
+}

@@ -1,0 +1,254 @@
+/**
+ * Rebuilds the state that a cluster had at some moment, from its continuous backup: a full snapshot, and then the log's entries.
+ *
+ * Only the state machine runs. Leases expire, and the quota refuses writes, only through entries of the log. The result therefore does
+ * not depend on this machine's clock, settings or speed.
+ */
+import { setImmediate } from 'node:timers/promises';
+import { type CheckRecord, containsCommand, decodeCheckResult, ReplayGarbage, type StateMachine } from '@quorate/core';
+import { nodePlatform } from '@quorate/io/node';
+import { applyConfigChange, decodeConfigChange } from '@quorate/raft';
+import { commandIn } from '@quorate/store';
+import { ArchiveError } from '../common/errors.js';
+import { describeMoment, type Moment } from '../common/moment.js';
+import type { BackupStatus } from '../common/options.js';
+import type { Archive } from '../format/archive.js';
+import type { LogEntry } from '../format/log-file.js';
+import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
+import { ancestorsOf, chooseTimeline } from '../read/lineage.js';
+import type { ArchiveReadOptions, Target } from '../read/plan.js';
+import { Reading } from '../read/reading.js';
+import { replayedCaveats } from './blame.js';
+import { entriesUntil } from './dates.js';
+import { userChangesLeftOut } from './left-out.js';
+import { loadFull, requireKnown } from './read-full.js';
+import { REVISION_GAP } from './revision-gap.js';
+
+/** Entries between two pauses. */
+const SLICE_ENTRIES = 8_192;
+
+export interface RebuildOptions extends ArchiveReadOptions {
+  /** The bucket's catalog, if the caller has read it already. */
+  readonly catalog?: Catalog | undefined;
+  /** Receives the number of bytes that have been read, and their total. */
+  readonly progress?: ((bytes: number, totalBytes: number, timeline: string) => void) | undefined;
+  /** Lets other work run. A simulation replaces it. Default: one turn of the event loop. */
+  readonly pause?: (() => Promise<void>) | undefined;
+  /** Log indexes at which the replay calls `visit`. */
+  readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
+  /** Receives the result of each check that the replayed entries record. */
+  readonly checked?: ((check: CheckRecord) => void) | undefined;
+  /** Whether the caller restores the users too, and must be warned if a revision leaves changes of them out. */
+  readonly restoresUsers?: boolean;
+  /** The status of the running cluster that writes `timeline`, if the result must be a past state of that very cluster. */
+  readonly uploaded?: Pick<BackupStatus, 'uploadedIndex' | 'pendingMs'> | undefined;
+}
+
+export interface Rebuilt {
+  /** The state exactly as the cluster had it, with its history and members. */
+  readonly state: StateMachine;
+  readonly moment: Moment;
+  readonly timeline: string;
+  /** The timeline that a restore replaces. That is a descendant of `timeline` if the moment precedes an earlier restore. */
+  readonly replaced: string;
+  /** The last index that the bucket has of `timeline`. */
+  readonly lastIndex: number;
+  /** Id of the cluster that wrote `timeline`. */
+  readonly clusterId: number;
+  /** The highest revision of any timeline in the bucket. */
+  readonly highestRevision: number;
+  /** The date of the bucket's last moment, whichever moment was rebuilt. */
+  readonly newestTimeMs: number;
+  /** True if the requested time is later than the backup's last write. */
+  readonly isPastEnd: boolean;
+  /** True if a warning says that the state may not be the cluster's. */
+  readonly isInDoubt: boolean;
+  readonly warnings: readonly string[];
+}
+
+/** Rejects with an ArchiveError if the backup is damaged or does not reach the target, and with a BucketError if it cannot be read. */
+export async function rebuild(archive: Archive, target: Target, options: RebuildOptions = {}): Promise<Rebuilt> {
+  const catalog = options.catalog ?? (await readCatalog(archive, options.signal));
+  const reading = await Reading.open(archive, catalog, target, options);
+  const { id: timeline, clusterId } = reading.full.timeline;
+  const pause = async (): Promise<void> => {
+    options.progress?.(reading.bytesRead, reading.bytes, timeline);
+    await (options.pause ?? setImmediate)();
+    options.signal?.throwIfAborted();
+  };
+  const { state, memberId } = await loadFull(reading, pause);
+  const checks: CheckRecord[] = [];
+  const checked = (check: CheckRecord): void => {
+    checks.push(check);
+    options.checked?.(check);
+  };
+  const lastRevision = target.kind === 'revision' ? target.revision : Number.POSITIVE_INFINITY;
+  const replay = new Replay(state, lastRevision, pause, options.stops, checked);
+  const marked = await replay.run(reading);
+  const moment = target.kind === 'time' ? await replay.runOn(reading, marked, target.timeMs) : marked;
+  state.store.endExpecting();
+  const { isPastEnd } = reading;
+  if (options.uploaded !== undefined && timeline === options.timeline && !isPastEnd)
+    requireUploaded(options.uploaded, target, moment);
+  const left = options.uploaded && leftBehind(catalog, options.timeline, reading, moment);
+  if (left !== undefined && target.kind === 'revision') throw new ArchiveError('out-of-range', left);
+  const caveats = replayedCaveats(reading.full, memberId, checks);
+  const warnings = [
+    ...reading.warnings,
+    ...caveats,
+    ...(options.restoresUsers === true && target.kind === 'revision' ? await userChangesLeftOut(reading, moment) : []),
+    ...(left === undefined ? [] : [`${left}: repeat with --at, not with --revision`]),
+  ];
+  const current = currentTimeline(catalog);
+  const replaced = current instanceof ArchiveError ? (options.timeline ?? timeline) : current.id;
+  const { highestRevision } = catalog;
+  const newestTimeMs = Math.max(0, ...catalog.timelines.map(({ latest, record }) => (latest ?? record)?.timeMs ?? 0));
+  const lastIndex = Math.max(moment.index, catalog.timelines.find(({ id }) => id === timeline)?.lastIndex ?? 0);
+  return {
+    state,
+    moment,
+    timeline,
+    replaced,
+    lastIndex,
+    clusterId,
+    highestRevision,
+    newestTimeMs,
+    isPastEnd,
+    isInDoubt: reading.caveats.length + caveats.length > 0,
+    warnings,
+  };
+}
+
+/** A copy of a cluster's disks shares its timeline until one of the two notices, and has other writes under the same revisions. */
+function requireUploaded(
+  { uploadedIndex, pendingMs }: NonNullable<RebuildOptions['uploaded']>,
+  target: Target,
+  moment: Moment,
+): void {
+  // A write that waits for its upload may precede the time.
+  const neededIndex = moment.index + (target.kind === 'time' && pendingMs > 0 ? 1 : 0);
+  if (neededIndex <= uploadedIndex) return;
+  const problem = `the cluster has not confirmed that the backup at ${describeMoment(moment)} is its own`;
+  throw new ArchiveError(
+    'out-of-range',
+    `${problem}: wait until \`quorate status\` shows that its writes are uploaded`,
+  );
+}
+
+/** A cluster that was forced, copied or restored from a file keeps its numbering, so after the branch its parent has other writes under the same revisions. */
+function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): string | undefined {
+  const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
+  const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
+  if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
+  // The bump of a restored file counts from that file's revision, which may be far below the moment's.
+  if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2)
+    return undefined;
+  return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
+}
+
+/** Returns the one timeline without children, or the reason why there is none. */
+export function currentTimeline(catalog: Catalog): Timeline | ArchiveError {
+  try {
+    return chooseTimeline(catalog);
+  } catch (error) {
+    if (error instanceof ArchiveError) return error;
+    throw error;
+  }
+}
+
+class Replay {
+  readonly #state: StateMachine;
+  readonly #lastRevision: number;
+  readonly #pause: () => Promise<void>;
+  readonly #stops: RebuildOptions['stops'];
+  readonly #checked: (check: CheckRecord) => void;
+  readonly #garbage: ReplayGarbage;
+
+  constructor(
+    state: StateMachine,
+    lastRevision: number,
+    pause: () => Promise<void>,
+    stops: RebuildOptions['stops'],
+    checked: (check: CheckRecord) => void,
+  ) {
+    this.#state = state;
+    this.#lastRevision = lastRevision;
+    this.#pause = pause;
+    this.#stops = stops;
+    this.#checked = checked;
+    this.#garbage = new ReplayGarbage(state.store);
+  }
+
+  /** Applies the log up to the target, and returns the moment reached. */
+  async run(reading: Reading): Promise<Moment> {
+    const state = this.#state;
+    const { store } = state;
+    let reached: Moment = { index: state.appliedIndex, revision: store.revision, timeMs: reading.full.timeMs };
+    if (this.#stops?.indexes.has(state.appliedIndex) === true) await this.#stops.visit(state);
+    if (store.revision >= this.#lastRevision) return reached;
+    for await (const { entries, moment, clusterVersion } of reading.log()) {
+      requireKnown(clusterVersion, reached);
+      await this.#applyAll(entries, moment.revision > this.#lastRevision);
+      if (store.revision === this.#lastRevision)
+        return { ...moment, index: state.appliedIndex, revision: store.revision };
+      if (store.revision > this.#lastRevision) {
+        const problem = `revision ${this.#lastRevision} never existed: the cluster raised its revision to ${store.revision}`;
+        throw new ArchiveError('out-of-range', problem);
+      }
+      if (store.revision !== moment.revision) {
+        const problem = `the log up to index ${moment.index} gives revision ${store.revision}, but the cluster had ${moment.revision}`;
+        throw new ArchiveError('damaged', problem, { lastGood: reached });
+      }
+      reached = moment;
+    }
+    return reached;
+  }
+
+  /** Goes on from the last mark before `timeMs`, as far as the log dates its entries before that time too. */
+  async runOn({ straddling }: Reading, reached: Moment, timeMs: number): Promise<Moment> {
+    const state = this.#state;
+    const dated = straddling && entriesUntil(straddling.entries, state.store.dates.latestMs, timeMs);
+    if (straddling === undefined || dated === undefined) return reached;
+    requireKnown(straddling.clusterVersion, reached);
+    await this.#applyAll(dated.entries, false);
+    const { appliedIndex: index, store } = state;
+    return { index, revision: store.revision, timeMs: Math.max(reached.timeMs, dated.timeMs) };
+  }
+
+  async #applyAll(entries: readonly LogEntry[], mayPass: boolean): Promise<void> {
+    const state = this.#state;
+    for (const entry of entries) {
+      if (state.store.revision >= this.#lastRevision) return;
+      if (entry.type === 'config') {
+        state.applyConfig(entry, applyConfigChange(state.config, decodeConfigChange(entry.data)));
+      } else state.apply(mayPass ? this.#expiredSingly(entry) : entry, undefined, 0);
+      const check = entry.type === 'normal' ? decodeCheckResult(entry.data) : undefined;
+      if (check !== undefined) this.#checked(check);
+      if (this.#stops?.indexes.has(entry.index) === true) await this.#stops.visit(state);
+      if (entry.index % SLICE_ENTRIES === 0) await this.#tidy();
+    }
+    await this.#tidy();
+  }
+
+  async #tidy(): Promise<void> {
+    for (const _ of this.#garbage.sweepIfDue()) await this.#pause();
+    await this.#pause();
+  }
+
+  /**
+   * An expiry takes a revision for each of its leases, so the target may lie within the entry. This applies an expiry lease by lease, and
+   * returns an empty entry in its place.
+   */
+  #expiredSingly(entry: LogEntry): LogEntry {
+    const command = containsCommand(entry.data) ? commandIn(nodePlatform, entry.data) : undefined;
+    if (command?.operation.kind !== 'lease-expire') return entry;
+    const { store } = this.#state;
+    const { operation } = command;
+    store.apply({ ...command, operation: { ...operation, leases: [] } });
+    for (const lease of operation.leases) {
+      if (store.revision >= this.#lastRevision) break;
+      store.apply({ ...command, operation: { ...operation, leases: [lease], date: undefined } });
+    }
+    return { ...entry, data: new Uint8Array(0) };
+  }
+}

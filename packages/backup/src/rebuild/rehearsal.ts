@@ -1,0 +1,200 @@
+/**
+ * Rehearses the restore of one timeline without writing a data directory.
+ *
+ * Members with equal states have equal bytes, and each full records the hash of those bytes. A replay from one full must therefore arrive
+ * at the hash of the next. That proves the log in between, and the program that replays it. If the hashes differ, either full may be the
+ * wrong one (blame.ts).
+ */
+import { createHash } from 'node:crypto';
+import { setImmediate } from 'node:timers/promises';
+import type { CheckRecord, StateMachine } from '@quorate/core';
+import { ArchiveError, BucketError } from '../common/errors.js';
+import type { Moment } from '../common/moment.js';
+import type { Archive } from '../format/archive.js';
+import type { Catalog, Timeline } from '../read/catalog.js';
+import { isFinished } from '../read/fulls.js';
+import { Reading } from '../read/reading.js';
+import { restorable } from '../read/restorable.js';
+import { blame, type NamedFull } from './blame.js';
+import { readFull } from './read-full.js';
+import { type RebuildOptions, type Rebuilt, rebuild } from './rebuild.js';
+
+const CHUNK_BYTES = 1024 * 1024;
+
+export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progress' | 'signal'> {
+  /**
+   * True to start at the oldest full, and to rehearse the ancestors too unless `timeline` is given. By default the replay starts at the
+   * last full but one.
+   */
+  readonly isWhole?: boolean;
+}
+
+export interface Verified {
+  readonly timeline: string;
+  readonly from: Moment;
+  readonly to: Moment;
+  /** Number of fulls that agree with each other. A single full has been compared with nothing. */
+  readonly fulls: number;
+  readonly keys: number;
+  /** False if the bucket has refused the record of this rehearsal. */
+  readonly isRecorded: boolean;
+  readonly warnings: readonly string[];
+}
+
+/** Fulls that the log joins without a gap. */
+interface Stretch {
+  readonly fulls: readonly NamedFull[];
+  /** The last entry before the gap that ends the stretch. The last stretch has none. */
+  readonly lastIndex?: number;
+}
+
+export async function rehearse(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
+  const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
+  if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
+  const { timeline, full } = listed.reading;
+  // The fulls from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
+  const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
+  const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
+  const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
+  if (problem !== undefined) throw problem;
+  const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
+  const isWhole = options.isWhole === true;
+  const warnings = isWhole ? beforeFirstFull(timeline) : [];
+  // A restore passes over suspect fulls, so it may start before the last two.
+  const start = Math.min(
+    usable.length - 2,
+    usable.findIndex(({ name }) => name === full.name),
+  );
+  const all = await stretchesOf(archive, timeline, usable.slice(isWhole ? 0 : Math.max(0, start)), warnings);
+  const stretches = isWhole ? all : all.slice(-1);
+  let rebuilt: Rebuilt | undefined;
+  for (const stretch of stretches)
+    rebuilt = await replay(archive, catalog, stretch, { ...options, timeline: timeline.id });
+  const { moment: to, state, warnings: found } = rebuilt as Rebuilt;
+  const isRecorded = await record(archive, timeline.id, to, warnings);
+  // A full that gaps part from all others has been compared with nothing.
+  const compared = stretches.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
+  const { index, revision, timeMs } = (stretches[0] as Stretch).fulls[0] as NamedFull;
+  const [from, keys] = [{ index, revision, timeMs }, state.store.keyCount];
+  return {
+    timeline: timeline.id,
+    from,
+    to,
+    fulls: Math.max(1, compared.length),
+    keys,
+    isRecorded,
+    warnings: [...warnings, ...found],
+  };
+}
+
+/** Returns undefined for a stretch that ends at its gap. */
+async function replay(
+  archive: Archive,
+  catalog: Catalog,
+  { fulls, lastIndex }: Stretch,
+  options: VerifyOptions & { readonly timeline: string },
+): Promise<Rebuilt | undefined> {
+  const { timeline, signal } = options;
+  const [first, ...later] = fulls as [NamedFull, ...NamedFull[]];
+  const checks: CheckRecord[] = [];
+  let unmatched: NamedFull | undefined;
+  const visit = async (state: StateMachine): Promise<void> => {
+    const hash = await hashOf(state);
+    unmatched ??= fulls.find(({ index, stateHash }) => index === state.appliedIndex && stateHash !== hash);
+  };
+  const open = (full: string): Promise<Reading> =>
+    Reading.open(archive, catalog, { kind: 'latest' }, { timeline, full, signal });
+  const memberOf = async ({ name }: NamedFull): Promise<number> =>
+    (await readFull(await open(name), () => {}, setImmediate)).ids.memberId;
+  const requireAgreement = async (): Promise<void> => {
+    const fault = await blame({ fulls, unmatched, checks, memberOf });
+    if (fault !== undefined) throw fault;
+  };
+  const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
+  const start = { ...options, catalog, full: first.name, stops, checked: (one: CheckRecord) => void checks.push(one) };
+  // The replay goes on after a difference, because the check that explains it may come later. A wrong state may also derail the replay.
+  const rebuilt = await rebuild(archive, { kind: 'latest' }, start).catch(async (error: unknown) => {
+    if (!(error instanceof ArchiveError)) throw error;
+    await requireAgreement();
+    if (lastIndex === undefined || error.kind !== 'missing' || error.lastGood?.index !== lastIndex) throw error;
+    return undefined;
+  });
+  await requireAgreement();
+  // A real restore starts at the newest full, so the files of the later fulls must be sound too.
+  for (const { name } of later) {
+    const reading = await open(name);
+    await readFull(
+      reading,
+      () => {},
+      async () => options.progress?.(reading.bytesRead, reading.bytes, timeline),
+    );
+  }
+  return rebuilt;
+}
+
+/** Retention leaves no log file that ends before the oldest full. So such a file shows that a full is lost, or was never finished. */
+function beforeFirstFull({ fulls, runs }: Timeline): string[] {
+  const index = fulls.find(isFinished)?.index ?? 0;
+  // A file that reaches past that full shows a loss only beside the rest of an older full.
+  const hasRest = (fulls[0]?.index ?? index) < index;
+  const file = runs.find(({ firstFile }) => (hasRest ? firstFile.first : firstFile.last) < index)?.firstFile;
+  if (file === undefined) return [];
+  return [withoutFull(file.first, index - 1)];
+}
+
+function withoutFull(first: number, last: number): string {
+  return `no intact full backup leads to entries ${first} to ${last}, so their revisions cannot be restored`;
+}
+
+/**
+ * Splits the fulls at each gap that the cluster itself has left, after an outage of the bucket. A file after such a gap continues no other
+ * file. Any other gap is a lost file, which the replay reports. A gap before the first full only gets the warning.
+ */
+async function stretchesOf(
+  archive: Archive,
+  { gaps, runs, fulls: stored }: Timeline,
+  all: readonly NamedFull[],
+  warnings: string[],
+): Promise<readonly Stretch[]> {
+  const stretches: Stretch[] = [];
+  let fulls = all;
+  for (const { first, last } of gaps) {
+    const next = fulls.findIndex(({ index }) => index >= last);
+    if (next < 0) continue;
+    const run = next === 0 ? undefined : runs.find((one) => one.first === last + 1);
+    if (run !== undefined && (await archive.readLog(run.firstFile)).previous !== undefined) continue;
+    if (next > 0) stretches.push({ fulls: fulls.slice(0, next), lastIndex: first - 1 });
+    fulls = fulls.slice(next);
+    warnings.push(`entries ${first} to ${last} are not in the bucket, so their revisions cannot be restored`);
+    const resumed = stored.find((full) => isFinished(full) && full.index >= last)?.index ?? last;
+    if (resumed > last + 1) warnings.push(withoutFull(last + 1, resumed - 1));
+  }
+  return [...stretches, { fulls }];
+}
+
+async function hashOf(state: StateMachine): Promise<string> {
+  const hash = createHash('sha256');
+  const frozen = state.freeze();
+  const chunks = frozen.chunks();
+  const buffer = new Uint8Array(CHUNK_BYTES);
+  for (let chunk = chunks.next(CHUNK_BYTES, buffer); chunk !== undefined; chunk = chunks.next(CHUNK_BYTES, buffer)) {
+    hash.update(chunk);
+    await setImmediate();
+  }
+  frozen.release();
+  return hash.digest('hex');
+}
+
+/** A rehearsal also counts with credentials that may only read. */
+async function record(archive: Archive, timeline: string, reached: Moment, warnings: string[]): Promise<boolean> {
+  try {
+    await archive.writeRehearsal(timeline, { ...reached, timeMs: Date.now() });
+    return true;
+  } catch (error) {
+    if (!(error instanceof BucketError)) throw error;
+    warnings.push(
+      `the rehearsal is not recorded in the bucket, so the members' metrics do not show it: ${error.message}`,
+    );
+    return false;
+  }
+}

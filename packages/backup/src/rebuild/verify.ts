@@ -1,0 +1,157 @@
+/** Verifies a backup: rehearses the restore of its timelines (rehearsal.ts), and notes the findings in the bucket. */
+import { setImmediate } from 'node:timers/promises';
+import { ArchiveError, BucketError } from '../common/errors.js';
+import type { Moment } from '../common/moment.js';
+import type { Archive } from '../format/archive.js';
+import { parseLogName } from '../format/names.js';
+import { deleteBad, noteBad, noteSuspicion } from '../format/notes.js';
+import { type Catalog, readCatalog, type Timeline } from '../read/catalog.js';
+import { isFinished, isUsable } from '../read/fulls.js';
+import { ancestorsOf, reachedByRecord } from '../read/lineage.js';
+import { notedDamage, restorable } from '../read/restorable.js';
+import { withoutTimelines } from '../retention.js';
+import { Blame } from './blame.js';
+import { parsing } from './read-full.js';
+import { rehearse, type Verified, type VerifyOptions } from './rehearsal.js';
+
+const UNNOTED =
+  'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
+
+export interface VerifiedLine extends Verified {
+  /** The earlier timelines that were rehearsed too. */
+  readonly ancestors: readonly string[];
+}
+
+/** Rejects with an ArchiveError that names the first bad file. A note in the bucket tells the leader, which takes a full if it needs one. */
+export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifiedLine> {
+  const catalog = await readCatalog(archive, options.signal);
+  try {
+    return await verifyLine(archive, catalog, options);
+  } catch (error) {
+    // Retention may have deleted the oldest files meanwhile.
+    if (!(error instanceof ArchiveError) || error.kind !== 'missing') throw error;
+    const later = await readCatalog(archive, options.signal);
+    const hasExpired = ({ id, earliest }: Timeline): boolean =>
+      (later.timelines.find((one) => one.id === id)?.earliest?.index ?? 0) > (earliest?.index ?? Infinity);
+    if (!catalog.timelines.some(hasExpired)) throw error;
+    return await verifyLine(archive, later, options);
+  }
+}
+
+async function verifyLine(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<VerifiedLine> {
+  const verified = await verifyOne(archive, catalog, options);
+  const own = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  const line = options.isWhole === true && options.timeline === undefined ? ancestorsOf(catalog, own) : [];
+  const warnings = new Set(verified.warnings);
+  const ancestors: string[] = [];
+  for (const ancestor of line) {
+    const { isVerified, warnings: found } = await verifyAncestor(archive, catalog, ancestor, options);
+    for (const warning of found) warnings.add(warning);
+    if (isVerified) ancestors.push(ancestor.id);
+  }
+  const unread = ancestorsOf(catalog, own).filter(({ id }) => !ancestors.includes(id));
+  for (const error of unread.flatMap(notedDamage)) warnings.add(unreadWarning(error));
+  return { ...verified, ancestors, warnings: [...warnings] };
+}
+
+async function verifyAncestor(
+  archive: Archive,
+  catalog: Catalog,
+  timeline: Timeline,
+  options: VerifyOptions,
+): Promise<{ readonly isVerified: boolean; readonly warnings: readonly string[] }> {
+  const { id, record, fulls, lastIndex } = timeline;
+  const earlier = `the earlier timeline ${id}`;
+  if (!fulls.some(isFinished))
+    return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
+  // A forced cluster goes on from its disk, which may have entries that were never uploaded.
+  const forced = catalog.timelines.filter(
+    (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
+  );
+  const end = Math.max(0, ...forced.map((one) => reachedByRecord(timeline, one)));
+  const unsent =
+    end > lastIndex
+      ? [`${earlier} lacks its last entries, ${lastIndex + 1} to ${end}, so their revisions cannot be restored`]
+      : [];
+  try {
+    const rest = withoutTimelines(
+      catalog,
+      forced.map((one) => one.id),
+    );
+    const { warnings } = await verifyOne(archive, rest, { ...options, timeline: id });
+    return { isVerified: true, warnings: [...unsent, ...warnings] };
+  } catch (error) {
+    if (!(error instanceof ArchiveError)) throw error;
+    // A timeline from before encryption, or with a fork, is not damaged. Its restore needs other flags than that of the current one.
+    const isPlain = fulls.filter(isFinished).every(({ problem }) => problem?.kind === 'plain');
+    if (isPlain || error.kind === 'fork')
+      return { isVerified: false, warnings: [`${earlier} was not verified: ${error.message}`] };
+    throw new ArchiveError(error.kind, `the current timeline is sound, but ${earlier} is not: ${error.message}`, {
+      file: error.file,
+    });
+  }
+}
+
+async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
+  // Somebody may have mended the files since the last rehearsal.
+  const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
+  const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
+    if (!(error instanceof ArchiveError) || (await ifWritable(noteFailure(archive, catalog, options, error))))
+      throw error;
+    throw new ArchiveError(error.kind, `${error.message}; ${UNNOTED}`, error);
+  });
+  const timeline = catalog.timelines.find(({ id }) => id === verified.timeline) as Timeline;
+  const unread = notedDamage(timeline).filter(({ file = '' }) => isBefore(timeline, file, verified.from));
+  for (const name of timeline.notes.bad)
+    if (!unread.some(({ file }) => file === name)) await ifWritable(deleteBad(archive, name));
+  return { ...verified, warnings: [...verified.warnings, ...unread.map(unreadWarning)] };
+}
+
+function unreadWarning({ message }: ArchiveError): string {
+  return `${message}, and only a rehearsal with --all reads that file again`;
+}
+
+function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment): boolean {
+  const full = fulls.find(({ name }) => name === file);
+  if (full === undefined) return (parseLogName(file)?.last ?? 0) <= index;
+  return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
+}
+
+/** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
+async function noteFailure(
+  archive: Archive,
+  catalog: Catalog,
+  options: VerifyOptions,
+  error: ArchiveError,
+): Promise<void> {
+  if (error.kind !== 'damaged' && error.kind !== 'foreign') return;
+  const { outvoted = [], conflicting = [] } = error instanceof Blame ? error : {};
+  for (const full of catalog.timelines.flatMap(({ fulls }) => fulls)) {
+    if (conflicting.includes(full.name)) await noteSuspicion(archive, full, 'dispute');
+    if (outvoted.includes(full.name)) await noteSuspicion(archive, full, 'doubt');
+  }
+  const checkState = parsing(setImmediate);
+  const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
+  if (error.file === undefined && error.lastGood !== undefined) {
+    // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
+    const { index } = error.lastGood;
+    const full = reading?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
+    if (full !== undefined) await noteSuspicion(archive, full, 'dispute');
+    if (full !== undefined && full.name === reading?.full.name) await noteBad(archive, full.name);
+  }
+  for (const { kind, file = '', choices } of problem === undefined ? [error] : [error, problem]) {
+    const isBad = (kind === 'damaged' || kind === 'foreign') && choices.length === 0;
+    if (isBad && /^\w+\/(?:full|log)\/./.test(file)) await noteBad(archive, file);
+  }
+}
+
+/** Returns false if the bucket has failed. */
+async function ifWritable(writing: Promise<void>): Promise<boolean> {
+  try {
+    await writing;
+    return true;
+  } catch (error) {
+    if (!(error instanceof BucketError)) throw error;
+    return false;
+  }
+}

@@ -1,0 +1,103 @@
+/**
+ * Notices when the backup's URL leads somewhere else than before: to a mount point without its disk, an older copy of the directory, or
+ * another S3 server. Uploads succeed there too, but the operator would look for them in vain.
+ */
+
+import { encodePublication } from '@quorate/core';
+import { SINCE } from '@quorate/store/model/features';
+import { orFault } from '../common/errors.js';
+import type { Timeline } from '../read/catalog.js';
+import { isFinished, listFulls } from '../read/fulls.js';
+import { holdsUpload, type Upload } from '../read/ownership.js';
+import type { LeaderContext, MemberContext } from './context.js';
+
+/**
+ * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or a force, those are the entries of the
+ * timeline that the cluster has left. ensureRecord() handles a timeline of which there is no trace.
+ */
+export async function checkForOlderBackup(context: LeaderContext): Promise<void> {
+  const { replica, archive, attempts, lastSeen, report, start } = context;
+  const { directory } = replica.state;
+  const id = directory.branchAt(0)?.id;
+  const { timeline, uploadedIndex = 0 } = lastSeen?.seen ?? {};
+  const index = Math.max(report.uploadedIndex, timeline === id ? uploadedIndex : 0);
+  if (id === undefined || index === 0) return;
+  start.wasShort ||= await attempts.repeated(async (signal) => {
+    if (await holdsUpload(archive, { timeline: id, index }, signal)) return false;
+    return directory.timeline === undefined || (await orFault(archive.readTimeline(id, signal))) !== undefined;
+  });
+}
+
+export class Destination {
+  readonly #context: LeaderContext;
+  /** The cluster version at which the directory's generation was last published, or 0 to look again. */
+  #publishedVersion = 0;
+  /** The highest upload of an earlier leader that a follower has saved. A leader with a new disk has saved none itself. */
+  #heard: Upload | undefined;
+  #checkedIndex = 0;
+
+  constructor(context: LeaderContext) {
+    this.#context = context;
+  }
+
+  hear(saved: Upload): void {
+    const { replica, leadership } = this.#context;
+    const isEarlier = saved.timeline === replica.state.directory.timeline?.id && saved.index < leadership.firstIndex;
+    if (isEarlier && saved.index > (this.#heard?.index ?? 0)) this.#heard = saved;
+  }
+
+  /** `foundIndex` is the timeline's last index at the takeover. */
+  poll(foundIndex: number): void {
+    const { tasks, replica } = this.#context;
+    const heard = this.#heard;
+    if (this.#publishedVersion < replica.state.store.clusterVersion)
+      tasks.start('destination', () => this.#publishGeneration());
+    if (heard !== undefined && heard.index > Math.max(foundIndex, this.#checkedIndex))
+      tasks.start('destination', () => this.#checkHeard(heard, foundIndex));
+  }
+
+  listed({ earliest }: Timeline): void {
+    const { start, report } = this.#context;
+    // Files from before the backup was missed show that its disk is back. The warning must not return when retention deletes them.
+    if ((earliest?.timeMs ?? Infinity) < (start.missedMs ?? 0)) start.missedMs = undefined;
+    report.warn('destination', destinationWarning(this.#context));
+    this.#publishedVersion = 0;
+  }
+
+  async #checkHeard(heard: Upload, foundIndex: number): Promise<void> {
+    const { archive, attempts, start, report } = this.#context;
+    this.#checkedIndex = heard.index;
+    start.wasShort ||= await attempts.repeated(async (signal) => {
+      if (await holdsUpload(archive, heard, signal)) return false;
+      // A timeline of which there was no trace has its own warning, which ends when the files are back.
+      if (foundIndex === 0) return start.missedMs === undefined;
+      // Retention may have deleted the file while the follower was down.
+      const oldest = (await listFulls(archive, heard.timeline, signal)).find(isFinished);
+      return oldest !== undefined && oldest.index < heard.index;
+    });
+    report.warn('destination', destinationWarning(this.#context));
+  }
+
+  /** Raises the generation of a `file://` directory and tells all members, which then refuse every other directory at that URL. */
+  async #publishGeneration(): Promise<void> {
+    const { replica, archive, attempts, lastSeen, destination: url } = this.#context;
+    this.#publishedVersion = replica.state.store.clusterVersion;
+    const generation = await attempts.repeated(async (signal) => archive.bucket.claim?.(signal));
+    if (generation === undefined) return;
+    const { directory, store } = replica.state;
+    const isKnown = directory.places.some((one) => one.url === url && one.generation === generation);
+    if (!isKnown && store.clusterVersion >= SINCE.backupGenerations)
+      this.#context.propose(encodePublication({ id: 0, place: { url, generation } }));
+    await lastSeen?.write({ generation });
+  }
+}
+
+/** Returns a warning if the member has found an older backup, or while the prefix has nothing from before it missed its timeline there. */
+export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
+  const { missedMs, wasShort } = start;
+  const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';
+  if (missedMs !== undefined && (earliestMs ?? Infinity) >= missedMs)
+    return `the prefix lacked this cluster's backup, so the leader started a new one: mount the backup's disk, or restart ${name} if the URL is new`;
+  if (wasShort !== true) return undefined;
+  return `the backup lacked files that were uploaded before, so ${name} or an earlier leader may write to an older copy: compare all members' mounts or S3 endpoints, and then restart ${name}`;
+}

@@ -1,0 +1,110 @@
+/**
+ * Uploads a full: the state at one index, in the format of a snapshot file. The state is frozen and serialised in slices, while the member
+ * goes on serving.
+ *
+ * Unlike a backup that a client downloads, a full keeps the cluster's key for tokens. A rehearsal replays the log from one full to the next
+ * and compares hashes, so a full must be the exact state.
+ */
+import { createHash } from 'node:crypto';
+import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/core';
+import { SnapshotFramer } from '@quorate/wal';
+import type { Moment } from '../common/moment.js';
+import type { FullRef } from '../format/names.js';
+import type { FullRecord, LeadershipRecord, PartRecord, TimelineRecord } from '../format/records.js';
+import { invariant } from './attempts.js';
+import type { LeaderContext } from './context.js';
+
+/** Milliseconds between two slices. A slice takes about one, so requests keep most of the member's time. */
+const SLICE_PAUSE_MS = 3;
+
+/**
+ * Uploads the present state, whose mark is `moment`. Rejects if the full is given up, because its view held too much memory or
+ * the state has become suspect. `done` comes last, so readers ignore an unfinished full [U4], and retention removes its parts.
+ */
+export async function uploadFull(
+  context: LeaderContext,
+  timeline: TimelineRecord,
+  { writer, leadership }: { readonly writer: string; readonly leadership: LeadershipRecord },
+  moment: Moment,
+): Promise<FullRecord> {
+  const { replica, archive } = context;
+  const { clusterVersion } = replica.state.store;
+  const state = replica.freeze();
+  try {
+    invariant(state.metadata.index === moment.index, '[U4] a full would hold another state than its name says');
+    const parts = new Parts(context, { timeline: timeline.id, writer, index: moment.index }, state.bytesEstimate);
+    const stateHash = await serialise(context, state, parts);
+    if (stateHash === undefined || replica.quarantine.isStateSuspect)
+      throw new Error('a full backup was abandoned, because it took too long or its state came into doubt');
+    const { term } = state.metadata;
+    const record = { ...moment, timeline, writer, leadership, term, clusterVersion, stateHash, parts: parts.stored };
+    await context.put(await archive.sealDone(record));
+    return record;
+  } finally {
+    state.release();
+  }
+}
+
+/** Returns the hash of the state, or undefined if the store has aborted the view. */
+async function serialise(
+  { platform, ids, attempts }: LeaderContext,
+  state: FrozenState,
+  parts: Parts,
+): Promise<string | undefined> {
+  const view = { isAborted: false };
+  state.allowAbort(() => {
+    view.isAborted = true;
+  });
+  const framer = new SnapshotFramer(platform, ids, state.metadata);
+  const hash = createHash('sha256');
+  const source = state.chunks();
+  const buffer = platform.allocate(SNAPSHOT_SLICE_BYTES);
+  await parts.add(framer.header);
+  while (!view.isAborted) {
+    const slice = source.next(SNAPSHOT_SLICE_BYTES, buffer);
+    if (slice === undefined) {
+      state.release();
+      await parts.add(framer.end());
+      await parts.flush();
+      return hash.digest('hex');
+    }
+    hash.update(slice);
+    for (const block of framer.blocks(slice)) await parts.add(block);
+    await attempts.sleep(SLICE_PAUSE_MS);
+  }
+  return undefined;
+}
+
+/** Cuts a stream into parts, and uploads each part when it is filled. */
+class Parts {
+  readonly stored: PartRecord[] = [];
+  readonly #context: LeaderContext;
+  readonly #full: FullRef;
+  readonly #buffer: Uint8Array;
+  #usedBytes = 0;
+
+  constructor(context: LeaderContext, full: FullRef, bytesEstimate: number) {
+    this.#context = context;
+    this.#full = full;
+    this.#buffer = context.platform.allocate(Math.min(context.limits.partBytes, bytesEstimate + SNAPSHOT_SLICE_BYTES));
+  }
+
+  async add(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; ) {
+      const piece = bytes.subarray(at, at + this.#buffer.length - this.#usedBytes);
+      this.#buffer.set(piece, this.#usedBytes);
+      this.#usedBytes += piece.length;
+      at += piece.length;
+      if (this.#usedBytes === this.#buffer.length) await this.flush();
+    }
+  }
+
+  async flush(): Promise<void> {
+    if (this.#usedBytes === 0) return;
+    const content = this.#buffer.subarray(0, this.#usedBytes);
+    const file = await this.#context.archive.sealPart(this.#full, this.stored.length, content);
+    await this.#context.put(file);
+    this.stored.push({ sha256: file.sha256, contentBytes: file.contentBytes });
+    this.#usedBytes = 0;
+  }
+}

@@ -1,0 +1,136 @@
+/** Uploads applied entries as log files, strictly one after another, so that the bucket never has a hole before its last file. */
+
+import type { Replica } from '@quorate/core';
+import type { Entry } from '@quorate/raft';
+import type { Moment } from '../common/moment.js';
+import { LOG_ENTRIES_MAX, type LogLink } from '../format/log-file.js';
+import { invariant } from './attempts.js';
+import type { LeaderContext } from './context.js';
+
+/** Bytes of entries to copy between two inputs. A small entry counts as ENTRY_BYTES_MIN. */
+const SLICE_BYTES = 1024 * 1024;
+/** Number of entries that a leader uploads again for a reader to compare. */
+const REPEATED_MAX = 10_000;
+
+/** The end of the log in the bucket. */
+export interface UploadedEnd extends Pick<Moment, 'index' | 'timeMs'> {
+  /** The file that ends there. Undefined if a full does. */
+  readonly file?: LogLink | undefined;
+}
+
+export class LogUpload {
+  readonly #context: LeaderContext;
+  readonly #timeline: string;
+  #end: UploadedEnd;
+  #begunMs = Number.NEGATIVE_INFINITY;
+  /** The log's `appendedBytes` when a file last took all entries. */
+  #takenBytes: number;
+  /** Bytes of entries uploaded so far. */
+  bytes = 0;
+
+  constructor(context: LeaderContext, timeline: string, end: UploadedEnd) {
+    this.#context = context;
+    this.#timeline = timeline;
+    this.#end = end;
+    this.#takenBytes = context.replica.window.appendedBytes;
+  }
+
+  get end(): UploadedEnd {
+    return this.#end;
+  }
+
+  /** Whether entries after the end should be uploaded now, if there are any. */
+  get isDue(): boolean {
+    const { replica, backlog, limits, clock } = this.#context;
+    if (replica.window.appendedBytes - this.#takenBytes >= limits.fileBytes) return true;
+    const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.slowPeriodMs;
+    // The allowance keeps a look that comes a little early from delaying the file until the next look.
+    const allowanceMs = Math.min(limits.lookMs, limits.intervalMs) / 8;
+    return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
+  }
+
+  /** Uploads one file with the leadership's applied entries, or fewer if they are many. Returns false if the entries are no longer in memory. */
+  async upload(): Promise<boolean> {
+    const { replica, archive, clock, backlog, leadership } = this.#context;
+    const last = leadership.last ?? backlog.mark();
+    const [writer] = leadership.writers;
+    const { appendedBytes } = replica.window;
+    const { clusterVersion } = replica.state.store;
+    this.#begunMs = clock.nowMs();
+    const content = await this.#gather(last);
+    const mark = content?.marks.at(-1);
+    if (content === undefined || mark === undefined) return false;
+    invariant(content.entries[0]?.index === this.#end.index + 1, '[U1] a log file would not continue the one before');
+    invariant(mark.index <= replica.state.appliedIndex, '[U1] a log file would hold an entry that is not applied');
+    invariant((content.entries.at(-1)?.term ?? 0) <= leadership.term, '[U1] a log file would hold a later term');
+    await this.#context.noteVerdicts(this.#timeline, content.entries);
+    const previous = this.#end.file;
+    const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });
+    // The entries are dropped before the put, which may take hours.
+    content.entries.length = 0;
+    await this.#context.put(file);
+    this.#end = { index: mark.index, timeMs: mark.timeMs, file: { name: file.name, sha256: file.sha256 } };
+    this.bytes += file.contentBytes;
+    if (mark.index === last.index) this.#takenBytes = appendedBytes;
+    else this.#begunMs = Number.NEGATIVE_INFINITY;
+    return true;
+  }
+
+  async #gather(last: Moment): Promise<{ entries: Entry[]; marks: Moment[] } | undefined> {
+    const { replica, backlog, attempts, limits } = this.#context;
+    const entries: Entry[] = [];
+    const marks: Moment[] = [];
+    let next = this.#end.index + 1;
+    let bytes = 0;
+    for (const mark of backlog.marksWithin(this.#end.index, last)) {
+      if (bytes >= limits.fileBytes || mark.index - this.#end.index > LOG_ENTRIES_MAX) break;
+      while (next <= mark.index) {
+        if (!isInMemory(replica, next)) return undefined;
+        const slice = replica.raft.core.log.slice(next, SLICE_BYTES, mark.index);
+        for (const entry of slice) {
+          entries.push(entry);
+          bytes += entry.data.length;
+        }
+        next += slice.length;
+        if (next <= last.index) await attempts.breathe();
+      }
+      // The previous leader's clock may have been ahead of this member's.
+      marks.push({ ...mark, timeMs: Math.max(mark.timeMs, this.#end.timeMs) });
+    }
+    return { entries, marks };
+  }
+}
+
+/**
+ * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A reader with both keys can
+ * then see whether a copy of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
+ */
+export async function repeatedLog(
+  context: LeaderContext,
+  timeline: string,
+  index: number,
+): Promise<LogUpload | undefined> {
+  const { replica, backlog, limits, leadership } = context;
+  if (index >= (leadership.last?.index ?? Infinity)) return undefined;
+  const { log: entries } = replica.raft.core;
+  let start = index;
+  for (
+    let bytes = 0;
+    isInMemory(replica, start) && bytes < limits.fileBytes && index - start < REPEATED_MAX;
+    start -= 1
+  )
+    bytes += entries.entry(start).data.length;
+  // The file must end after `index`, or a reader with only the old key would meet it before the old files.
+  backlog.dropMarks(index);
+  const log = new LogUpload(context, timeline, { index: start, timeMs: 0 });
+  return (await log.upload()) ? log : undefined;
+}
+
+/** Whether the entries from `index` on are in the member's memory. */
+export function isInMemory({ raft }: Replica, index: number): boolean {
+  return index >= raft.core.log.firstIndex;
+}
+
+export function gapAfter(index: number): string {
+  return `the entries after index ${index} left this member's memory before they were uploaded`;
+}

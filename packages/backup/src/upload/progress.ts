@@ -1,0 +1,103 @@
+/** The message with which the leader tells the other members how far the backup has come. It travels outside the log, as JSON. */
+
+import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '@quorate/core';
+import type { BackupStatus } from '../common/options.js';
+import type { Upload } from '../read/ownership.js';
+
+/** Counts since the member's start. */
+export interface UploadCounts {
+  uploads: number;
+  uploadedBytes: number;
+  errors: number;
+  gaps: number;
+}
+
+/** The state of the backup, as the member that uploads knows it. */
+export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
+  /** The entries up to this index are no longer needed for an upload. */
+  readonly logIndex: number;
+  /** No write up to this index waits for its upload. */
+  readonly settledIndex: number;
+}
+
+type Subject =
+  | 'gap'
+  | 'damage'
+  | 'parent-damage'
+  | 'rehearsal'
+  | 'key'
+  | 'parent-key'
+  | 'destination'
+  | 'conflict'
+  | 'parent-conflict'
+  | 'choice'
+  | 'neighbours'
+  | 'retention'
+  | 'clock';
+
+type DateName = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';
+
+/** The findings of a leader's jobs, from which its progress is made. They begin as the previous leader has left them. */
+export class Report {
+  uploadedIndex: number;
+  /** The writer of the file that reaches `uploadedIndex`, if that is known. */
+  writer: string | undefined;
+  dates: Partial<Record<DateName, number | undefined>>;
+  readonly #warnings = new Map<Subject, string>();
+
+  constructor(known: UploadProgress | undefined) {
+    const { lastUploadMs, lastFullMs, earliestMs, verifiedMs, uploadedIndex = 0, writer } = known ?? {};
+    this.uploadedIndex = uploadedIndex;
+    this.writer = writer;
+    this.dates = { lastUploadMs, lastFullMs, earliestMs, verifiedMs };
+  }
+
+  /** Replaces or ends the warning about a subject. */
+  warn(subject: Subject, text: string | undefined): void {
+    if (text === undefined) this.#warnings.delete(subject);
+    else this.#warnings.set(subject, text);
+  }
+
+  get warning(): string | undefined {
+    return [...this.#warnings.values()].join('; ') || undefined;
+  }
+}
+
+export interface ProgressMessage extends UploadProgress {
+  /** Names the bucket and the prefix. */
+  readonly destination: string;
+  /** Id of the key that encrypts, if any. */
+  readonly keyId?: string | undefined;
+  /** The sender's own setting. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
+  readonly keepMs?: number | undefined;
+  /** The last upload that a follower has noted in its data directory. */
+  readonly noted?: Upload | undefined;
+}
+
+const STATES: readonly unknown[] = ['starting', 'ok', 'waiting', 'failing', 'refused'];
+const isState: JsonCheck = (value) => STATES.includes(value);
+const isUpload: JsonCheck = (value) => hasShape<Upload>(value, { timeline: isText, index: isInteger, writer: isText });
+
+const MESSAGE: JsonShape<ProgressMessage> = {
+  destination: isText,
+  keyId: [isText],
+  keepMs: [isInteger],
+  noted: [isUpload],
+  state: isState,
+  problem: [isText],
+  warning: [isText],
+  timeline: [isText],
+  writer: [isText],
+  uploadedIndex: isInteger,
+  logIndex: isInteger,
+  settledIndex: isInteger,
+  lastUploadMs: [isInteger],
+  lastFullMs: [isInteger],
+  earliestMs: [isInteger],
+  verifiedMs: [isInteger],
+};
+
+/** Returns undefined if the JSON is malformed. */
+export function decodeProgress(json: Uint8Array): ProgressMessage | undefined {
+  return shaped(json, MESSAGE);
+}

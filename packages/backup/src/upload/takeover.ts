@@ -1,0 +1,113 @@
+/** The job of taking over: a new leader finds the end of its timeline in the bucket, asks whose files those are, and resumes after them. */
+
+import { dateIn } from '@quorate/core';
+import type { Entry } from '@quorate/raft';
+import { ArchiveError } from '../common/errors.js';
+import { noteUnchosen, noteUnproven } from '../format/notes.js';
+import type { TimelineRecord } from '../format/records.js';
+import { readTimelines } from '../read/catalog.js';
+import { isUsable } from '../read/fulls.js';
+import { otherTimelines } from '../read/lineage.js';
+import { type OwnHistory, ownerOf, type Tail } from '../read/ownership.js';
+import type { LeaderContext } from './context.js';
+import { checkForOlderBackup, destinationWarning } from './destination.js';
+import { savedUpload } from './last-seen.js';
+import { gapAfter, isInMemory, LogUpload, repeatedLog } from './log-upload.js';
+import { ensureRecord, findTail, KEYLESS, type NoRecord } from './timeline-record.js';
+
+const NOT_SHARED = 'the files of the previous leader are missing: do all members reach the same place?';
+
+/** A timeline that the leader may continue. */
+export interface Accepted {
+  readonly kind: 'accepted';
+  readonly record: TimelineRecord;
+  readonly tail: Tail;
+  /** False if a copy of the cluster could have written the same files. */
+  readonly isProven: boolean;
+}
+
+/** `shared`: the timeline has files that a copy of this cluster has written. */
+type Outcome = Accepted | NoRecord | { readonly kind: 'shared'; readonly record: TimelineRecord };
+
+/** The way in which uploads go on. `gap` says why some revisions cannot be restored, if that is so. */
+export type Resumption = { readonly gap?: string | undefined } & (
+  | { readonly kind: 'continue'; readonly log: LogUpload; readonly writer: string }
+  | { readonly kind: 'full-first'; readonly log?: LogUpload | undefined; readonly timeMsMin: number }
+);
+
+/** Writes nothing to a timeline that has its record, so it also succeeds in a full bucket. */
+export async function takeOver(context: LeaderContext): Promise<Outcome> {
+  const { replica, archive, attempts, report } = context;
+  await checkForOlderBackup(context);
+  const found = await attempts.repeated((signal) => ensureRecord(context, signal));
+  // The warning is logged now, because the first uploads make an empty or older backup look current.
+  report.warn('destination', destinationWarning(context));
+  context.changed();
+  if (found.kind !== 'recorded') return found;
+  const { record } = found;
+  const tail = await attempts.repeated((signal) => findTail(archive, record.id, replica.state.appliedIndex, signal));
+  if (tail.file instanceof ArchiveError && tail.file.kind === 'wrong-key' && archive.keyId === undefined)
+    return { kind: 'refused', problem: KEYLESS };
+  const own = { ...ownHistory(context), heardWriter: report.writer, saved: savedUpload(context.lastSeen?.seen) };
+  const owner = await attempts.repeated((signal) => ownerOf(archive, tail, own, signal));
+  return owner === 'copy' ? { kind: 'shared', record } : { kind: 'accepted', record, tail, isProven: owner === 'own' };
+}
+
+export function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
+  const entryAt = (index: number): Entry | undefined =>
+    isInMemory(replica, index) ? replica.raft.core.log.entry(index) : undefined;
+  return {
+    appliedIndex: () => replica.state.appliedIndex,
+    termAt: (index) => replica.raft.entryTerm(index),
+    dataAt: (index) => entryAt(index)?.data,
+    dateAt: (index) => {
+      const entry = entryAt(index);
+      const second = entry?.type === 'normal' ? dateIn(entry.data) : undefined;
+      return second === undefined ? undefined : second * 1000;
+    },
+    nowMs: () => calendar.dateMs(),
+  };
+}
+
+/** Writes the notes that must precede this leader's uploads, and returns where those go on. */
+export async function resume(context: LeaderContext, { record, tail, isProven }: Accepted): Promise<Resumption> {
+  const { archive, attempts, report } = context;
+  // Without the note, the next leader would recognise this leader's files, and trust all before them.
+  if (!isProven) await attempts.repeated((signal) => noteUnproven(archive, record.id, tail.lastIndex, signal));
+  if (tail.lastIndex === 0) {
+    report.dates = {};
+    // A cluster may start again after its timeline was replaced and pruned. The old children must not pass for its successors.
+    await attempts.repeated(async (signal) => {
+      const { children } = otherTimelines(await readTimelines(archive, signal), record);
+      for (const child of children) await noteUnchosen(archive, record.id, child, signal);
+    });
+  }
+  return await resumptionAfter(context, record.id, tail);
+}
+
+/** Continues the last log file, or else the last full, if the entries that follow are still in memory. */
+async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): Promise<Resumption> {
+  const { replica, report } = context;
+  const file = tail.file instanceof ArchiveError ? undefined : tail.file;
+  const full = tail.fulls.findLast(isUsable)?.record;
+  const index = tail.log?.last ?? 0;
+  const timeMs = file?.marks.at(-1)?.timeMs ?? 0;
+  if (file !== undefined && isInMemory(replica, index + 1)) {
+    const { name, sha256, writer } = file;
+    return { kind: 'continue', log: new LogUpload(context, id, { index, timeMs, file: { name, sha256 } }), writer };
+  }
+  if (tail.file instanceof ArchiveError && (full?.index ?? 0) < index) {
+    if (tail.file.kind === 'wrong-key' && isInMemory(replica, index))
+      return { kind: 'full-first', log: await repeatedLog(context, id, index), timeMsMin: 0 };
+    return { kind: 'full-first', gap: tail.file.message, timeMsMin: 0 };
+  }
+  if (full !== undefined && isInMemory(replica, full.index + 1)) {
+    const logged = tail.log?.last ?? tail.fulls.find(isUsable)?.index ?? full.index;
+    const gap = logged < full.index ? gapAfter(logged) : undefined;
+    return { kind: 'continue', log: new LogUpload(context, id, full), writer: full.writer, gap };
+  }
+  const last = Math.max(index, full?.index ?? 0);
+  if (last > 0) return { kind: 'full-first', gap: gapAfter(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
+  // A directory that the members do not share is empty at each new leader.
+  return { kind: 'full-first', gap: report.uploadedIndex > 0 ? NOT_SHARED : undefined, timeMsMin: 0 };
+}

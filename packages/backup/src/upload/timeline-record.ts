@@ -1,0 +1,164 @@
+/** Gives the cluster a timeline, and the bucket that timeline's record: its parent, and the moment at which it began. */
+
+import { type Branch, encodePublication } from '@quorate/core';
+import { ArchiveError, orFault } from '../common/errors.js';
+import type { Archive } from '../format/archive.js';
+import type { LogRef } from '../format/names.js';
+import { noteBranch, noteUnchosen, noteUnproven, readNotes } from '../format/notes.js';
+import type { TimelineRecord } from '../format/records.js';
+import { readTimelines } from '../read/catalog.js';
+import { isFinished, isUsable, listFulls } from '../read/fulls.js';
+import { otherTimelines } from '../read/lineage.js';
+import { readTail, type Tail } from '../read/ownership.js';
+import { REVISION_GAP } from '../rebuild/revision-gap.js';
+import type { LeaderContext } from './context.js';
+
+/** Number of entries before the expected end at which the search for the last log file starts, and the factor of each further try. */
+const FIRST_DISTANCE = 256;
+const DISTANCE_GROWTH = 16;
+
+export const KEYLESS =
+  'the backup is encrypted, and the leader has no key: give all members the key file, or choose another prefix';
+
+export function unrelatedProblem(id: string): string {
+  return `the prefix holds timeline ${id} of another cluster: give each cluster its own prefix, or restore that backup`;
+}
+
+export type NoRecord =
+  | { readonly kind: 'refused'; readonly problem: string }
+  /** The cluster is new, restored or forced, and must first agree on a timeline. */
+  | { readonly kind: 'no-timeline'; readonly parent: Branch | undefined };
+
+type Outcome = NoRecord | { readonly kind: 'recorded'; readonly record: TimelineRecord };
+
+/** Makes sure that the bucket has the record of the cluster's timeline, unless an unrelated cluster has come to the prefix first. */
+export async function ensureRecord(context: LeaderContext, signal: AbortSignal): Promise<Outcome> {
+  const { replica, archive, start, report } = context;
+  const { directory, appliedIndex } = replica.state;
+  const id = directory.timeline?.id;
+  const branch = id === undefined ? directory.branchAt(appliedIndex) : directory.timeline?.parent;
+  const keyless = await keylessProblem(archive, id, branch?.id, signal);
+  if (keyless !== undefined) return { kind: 'refused', problem: keyless };
+  const stored = id === undefined ? undefined : await orFault(archive.readTimeline(id, signal));
+  if (stored === undefined) {
+    const own = { id: id ?? '', parent: branch && { timeline: branch.id } };
+    const [unrelated] = otherTimelines(await readTimelines(archive, signal), own).unrelated;
+    if (unrelated !== undefined) return { kind: 'refused', problem: unrelatedProblem(unrelated) };
+  } else if (!(stored instanceof ArchiveError)) return { kind: 'recorded', record: stored };
+  if (id === undefined) return { kind: 'no-timeline', parent: branch };
+  const draft = await draftRecord(context, id, branch, signal);
+  // Each full repeats the record, so a lost or damaged one comes back as it was.
+  const repeated = (await listFulls(archive, id, signal)).findLast(isUsable)?.record.timeline;
+  const record = repeated ?? draft;
+  // A damaged record cannot be replaced, and must not stop uploads.
+  if (stored !== undefined) return { kind: 'recorded', record };
+  if (repeated === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
+    // The timeline is not new, yet has no trace here. So nothing can show whether the cluster was rolled back before now.
+    start.missedMs ??= Math.floor(context.calendar.dateMs());
+    await noteUnproven(archive, id, appliedIndex - 1, signal);
+  }
+  return { kind: 'recorded', record: await archive.ensureTimeline(record, signal) };
+}
+
+async function draftRecord(
+  context: LeaderContext,
+  id: string,
+  branch: Branch | undefined,
+  signal: AbortSignal,
+): Promise<TimelineRecord> {
+  const { replica, archive, ids } = context;
+  const { revision } = replica.state.store;
+  const record = { id, clusterId: ids.clusterId, revision, timeMs: await beginningOf(context, branch, signal) };
+  if (branch === undefined) return { ...record, parent: undefined };
+  const notes = await readNotes(archive, branch.id, signal);
+  // The timeline gets its own copy of the note, which must outlast a pruned parent.
+  if (notes.unchosen.includes(id)) await noteUnchosen(archive, id, id, signal);
+  // The parent's end comes from the proposer's note, because the parent may have grown since.
+  const parent = { timeline: branch.id, index: branch.index, lastIndex: notes.branches.get(id) ?? branch.index };
+  return { ...record, parent: await withoutUncommitted(context, parent, signal) };
+}
+
+/**
+ * Returns the date from which times belong to the cluster's timeline, and not to its parent. A restored cluster may have taken writes long
+ * before the bucket was in reach. Its dates begin with the first of them, because raising the revision has dropped the older ones.
+ */
+async function beginningOf(context: LeaderContext, branch: Branch | undefined, signal: AbortSignal): Promise<number> {
+  const { replica, archive, calendar, ids } = context;
+  const parent = branch && (await orFault(archive.readTimeline(branch.id, signal)));
+  const nowMs = Math.floor(calendar.dateMs());
+  if (parent === undefined || parent instanceof ArchiveError || parent.clusterId === ids.clusterId) return nowMs;
+  const { compactRevision, dates } = replica.state.store;
+  const isRaised = compactRevision >= parent.revision + REVISION_GAP;
+  return isRaised ? Math.min(nowMs, Math.max(parent.timeMs + 1, dates.earliestMs ?? nowMs)) : nowMs;
+}
+
+/** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */
+async function keylessProblem(
+  archive: Archive,
+  own: string | undefined,
+  parent: string | undefined,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (archive.keyId !== undefined) return undefined;
+  const line = new Set([own, parent]);
+  for (const id of line) {
+    if (id === undefined) continue;
+    const fulls = await listFulls(archive, id, signal);
+    const newest = fulls.findLast(({ record, problem }) => record !== undefined || problem?.kind === 'wrong-key');
+    const denied = newest === undefined ? fulls.find(({ problem }) => problem?.kind === 'denied')?.problem : undefined;
+    if (denied !== undefined) return `the leader has no key, and the backup may be encrypted: ${denied.message}`;
+    if (newest !== undefined) return newest.record === undefined ? KEYLESS : undefined;
+    if (id === own) continue;
+    const record = await orFault(archive.readTimeline(id, signal));
+    if (!(record instanceof ArchiveError)) line.add(record?.parent?.timeline);
+  }
+  return undefined;
+}
+
+type Parent = NonNullable<TimelineRecord['parent']>;
+
+/**
+ * Moves the branch of a forced cluster back to the last entry that it shares with its parent:
+ *
+ * 1. A leader is cut off with entries 11 and 12, which it cannot commit.
+ * 2. An operator forces a new cluster from that member, which commits them. The branch is at 12.
+ * 3. The old cluster has, or will have, other entries 11 and 12. So the branch belongs at 10, unless the bucket has the same entries.
+ */
+async function withoutUncommitted(context: LeaderContext, parent: Parent, signal: AbortSignal): Promise<Parent> {
+  const { archive, replica } = context;
+  const force = replica.state.directory.forces.find(({ index }) => index === parent.index);
+  if (force === undefined || force.commitIndex >= parent.index) return parent;
+  const { log, file, fulls, lastIndex: last } = await findTail(archive, parent.timeline, force.commitIndex, signal);
+  if (last <= force.commitIndex && parent.lastIndex <= parent.index)
+    return { ...parent, index: force.commitIndex, lastIndex: force.commitIndex };
+  const logTerm = file instanceof ArchiveError ? undefined : file?.entries.at(-1)?.term;
+  const term = log?.last === last ? logTerm : fulls.findLast(isFinished)?.record?.term;
+  // If the entry has left memory, the term of the member's last entry serves as well: all entries of a term come from one log.
+  const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
+  // An end that was noted at the branch prevails, because the parent may have grown or lost files since.
+  const lastIndex = parent.lastIndex > parent.index ? parent.lastIndex : Math.min(last, parent.index);
+  return { ...parent, index: isShared ? Math.max(last, force.commitIndex) : force.commitIndex, lastIndex };
+}
+
+/** Reads the last files of a timeline. A week of log is 600,000 files, so the listing starts a little before `near`, the expected end. */
+export async function findTail(archive: Archive, id: string, near: number, signal: AbortSignal): Promise<Tail> {
+  let log: LogRef | undefined;
+  for (let distance = FIRST_DISTANCE; log === undefined; distance *= DISTANCE_GROWTH) {
+    for await (const file of archive.listLogs(id, Math.max(0, near - distance), signal)) log = file;
+    if (distance >= near) break;
+  }
+  return await readTail(archive, log, await listFulls(archive, id, signal), signal);
+}
+
+/** Proposes a timeline, and waits. The uploader ends when the entry is applied, so this returns only if the proposal must be repeated. */
+export async function proposeTimeline(context: LeaderContext, parent: Branch | undefined, id: string): Promise<void> {
+  const { archive, attempts, limits } = context;
+  if (parent !== undefined) {
+    // The note of the parent's end comes first, because another leader may have to write the record.
+    const { lastIndex } = await attempts.repeated((signal) => findTail(archive, parent.id, parent.index, signal));
+    if (lastIndex > parent.index)
+      await attempts.repeated((signal) => noteBranch(archive, parent.id, id, lastIndex, signal));
+  }
+  context.propose(encodePublication({ id: 0, timeline: { id, parent } }));
+  await attempts.sleep(limits.retryMsMax);
+}

@@ -1,0 +1,286 @@
+/**
+ * The uploads of one leadership to one timeline (docs/internals/backup-uploads.md). This file has the states, and starts each state's jobs.
+ *
+ *     taking-over ──► resuming ──► uploading
+ *       │      └──► refused            │          `refused` repeats the takeover, and then goes on like `taking-over`.
+ *       └─────────► branching ◄────────┘          Any state becomes `halted` if an invariant is broken.
+ *
+ * An uploader ends with its leadership, or when the cluster gets another timeline. The next one starts from what the bucket holds, so a
+ * leader may die at any point. Two leaders may also overlap: each uploads only committed entries, under its own writer id [U1].
+ */
+import { messageOf } from '@quorate/api/common/errors';
+import type { Moment } from '../common/moment.js';
+import { noteUnchosen } from '../format/notes.js';
+import type { TimelineRecord } from '../format/records.js';
+import type { Upload } from '../read/ownership.js';
+import { Attempts, invariant, Tasks } from './attempts.js';
+import { BucketCheck } from './bucket-check.js';
+import { Chain } from './chain.js';
+import type { LeaderContext, MemberContext, OwnLeadership } from './context.js';
+import { Destination } from './destination.js';
+import { LogNotes } from './log-notes.js';
+import { Report, type UploadProgress } from './progress.js';
+import { Retention } from './retention.js';
+import { SuspectFulls } from './suspect-fulls.js';
+import { type Accepted, resume, takeOver } from './takeover.js';
+import { proposeTimeline } from './timeline-record.js';
+
+const MEMBERS_DIFFER = 'a full backup is needed, but the members disagree about the data (see `quorate check`)';
+
+interface Uploading {
+  readonly kind: 'uploading';
+  readonly chain: Chain;
+  readonly check: BucketCheck;
+  readonly retention: Retention;
+  readonly notes: LogNotes;
+}
+
+interface Branching {
+  readonly kind: 'branching';
+  readonly parentId: string;
+  readonly childId: string;
+}
+
+type State =
+  /** Finds out whose files the bucket holds. */
+  | { readonly kind: 'taking-over' }
+  /** The prefix is an unrelated cluster's, or is encrypted while this member has no key. */
+  | { readonly kind: 'refused'; readonly problem: string }
+  /** Writes the notes that must precede the uploads. Retention runs already, because a full bucket has no room even for a note. */
+  | { readonly kind: 'resuming'; readonly accepted: Accepted; readonly retention: Retention }
+  /** The usual state, with its jobs. */
+  | Uploading
+  /** A copy of the cluster has written to the timeline. The leader leaves it to the copy, and proposes a child timeline. */
+  | Branching
+  /** A bug has broken an invariant. The member serves on, and the next leadership starts afresh [U6]. */
+  | { readonly kind: 'halted'; readonly problem: string };
+
+/** The states that may follow each state, apart from `halted` [U3]. */
+const NEXT: Record<State['kind'], readonly State['kind'][]> = {
+  'taking-over': ['taking-over', 'refused', 'resuming', 'branching'],
+  refused: ['taking-over', 'refused', 'resuming', 'branching'],
+  resuming: ['uploading', 'branching'],
+  uploading: ['branching'],
+  branching: [],
+  halted: [],
+};
+
+export class Uploader {
+  readonly #member: MemberContext;
+  readonly #leadership: OwnLeadership;
+  readonly #report: Report;
+  /** Whether the previous leader has reported a restorable backup. */
+  readonly #wasOk: boolean;
+  /** These two collect evidence in every state, and act on it while `uploading`. */
+  readonly #destination: Destination;
+  readonly #suspects: SuspectFulls;
+  #context: LeaderContext;
+  #state: State = { kind: 'taking-over' };
+
+  /** `known` is the progress that the member has last heard of. */
+  constructor(member: MemberContext, known: UploadProgress | undefined) {
+    const { appliedIndex: firstIndex, appliedTerm: term } = member.replica.state;
+    this.#member = member;
+    this.#leadership = { term, firstIndex, writers: [member.archive.newId()], isHurried: false, last: undefined };
+    this.#report = new Report(known);
+    this.#wasOk = known?.state === 'ok';
+    this.#context = this.#newContext();
+    this.#destination = new Destination(this.#context);
+    this.#suspects = new SuspectFulls(this.#context);
+  }
+
+  /** Starts the jobs that are due. Never throws, because the member's timer calls it. */
+  poll(): void {
+    try {
+      this.#suspects.look();
+      this.#startJobs(this.#state);
+    } catch (error) {
+      this.#halt(error);
+    }
+  }
+
+  #startJobs(state: State): void {
+    const { tasks } = this.#context;
+    switch (state.kind) {
+      case 'taking-over':
+      case 'refused':
+        tasks.start('takeover', () => this.#takeOver());
+        break;
+      case 'resuming':
+        tasks.start('takeover', () => this.#resume(state.accepted, state.retention));
+        state.retention.poll();
+        break;
+      case 'uploading':
+        this.#destination.poll(state.chain.foundIndex);
+        this.#suspects.poll(state.chain.timeline.id);
+        for (const job of [state.chain, state.check, state.notes, state.retention]) job.poll();
+        break;
+      case 'branching':
+        tasks.start('takeover', () => this.#proposeChild(state));
+        break;
+      case 'halted':
+        break;
+    }
+  }
+
+  // ---- transitions -----------------------------------------------------------------------------------------------
+
+  #enter(next: State): void {
+    invariant(NEXT[this.#state.kind].includes(next.kind), `[U3] ${next.kind} cannot follow ${this.#state.kind}`);
+    this.#state = next;
+    this.#member.changed();
+  }
+
+  async #takeOver(): Promise<void> {
+    const context = this.#context;
+    const outcome = await takeOver(context);
+    switch (outcome.kind) {
+      case 'accepted':
+        return this.#enter({ kind: 'resuming', accepted: outcome, retention: new Retention(context, outcome.record) });
+      case 'shared':
+        return this.#branch(outcome.record);
+      case 'refused':
+        this.#enter(outcome);
+        return await context.attempts.sleep(context.limits.refusedMs);
+      case 'no-timeline':
+        this.#enter({ kind: 'taking-over' });
+        if (this.#leadership.last !== undefined) return this.end();
+        return await proposeTimeline(context, outcome.parent, context.archive.newId());
+    }
+  }
+
+  async #resume(accepted: Accepted, retention: Retention): Promise<void> {
+    const context = this.#context;
+    const chain = new Chain(context, accepted, await resume(context, accepted));
+    const notes = new LogNotes(context, this.#member.archive, chain);
+    const check = new BucketCheck(context, chain, { notes, retention, destination: this.#destination });
+    this.#enter({ kind: 'uploading', chain, check, retention, notes });
+  }
+
+  /** Cancels every job and request. A deposed leader may mistake its successor for a copy, but can no longer commit a proposal. */
+  #branch({ id }: TimelineRecord): void {
+    if (this.#context.attempts.hasEnded || this.#state.kind === 'branching') return;
+    this.end();
+    if (this.#leadership.last !== undefined) return;
+    this.#context = this.#newContext();
+    this.#enter({ kind: 'branching', parentId: id, childId: this.#member.archive.newId() });
+  }
+
+  async #proposeChild({ parentId, childId }: Branching): Promise<void> {
+    const { archive, attempts, start } = this.#context;
+    if (this.#leadership.last !== undefined) return this.end();
+    // The note makes a restore ask which timeline is meant. It comes first, so that the child never exists without it.
+    await attempts.repeated((signal) => noteUnchosen(archive, parentId, childId, signal));
+    await proposeTimeline(this.#context, { id: parentId, index: start.index }, childId);
+  }
+
+  #halt(error: unknown): void {
+    const problem = `a bug has stopped the backup (${messageOf(error)}): report it, and restart the leader`;
+    this.end();
+    this.#state = { kind: 'halted', problem };
+    this.#member.counts.errors += 1;
+    this.#member.changed();
+  }
+
+  #newContext(): LeaderContext {
+    const member = this.#member;
+    const attempts = new Attempts(member);
+    const archive = attempts.patient(member.archive, member.clock);
+    return {
+      ...member,
+      archive,
+      attempts,
+      tasks: new Tasks(attempts, member, (error) => this.#halt(error)),
+      leadership: this.#leadership,
+      report: this.#report,
+      put: async (file) => {
+        await attempts.repeated((signal) => archive.put(file, signal));
+        member.counts.uploads += 1;
+        member.counts.uploadedBytes += file.bytes.length;
+        this.#report.dates.lastUploadMs = Math.floor(member.calendar.dateMs());
+      },
+      noteVerdicts: (timeline, entries) => this.#suspects.noteAmong(timeline, entries),
+      checkSoon: () => this.#uploading?.check.request(),
+      foundCopy: (record) => this.#branch(record),
+    };
+  }
+
+  // ---- the member's side -----------------------------------------------------------------------------------------
+
+  /** Takes the last upload that a follower has saved. */
+  hear(saved: Upload): void {
+    this.#destination.hear(saved);
+  }
+
+  /** Uploads from now on without waiting, because the member is about to stop. */
+  hurry(): void {
+    this.#leadership.isHurried = true;
+  }
+
+  /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a copy [U1]. */
+  endAt(last: Moment): void {
+    this.#leadership.last ??= last;
+  }
+
+  end(): void {
+    this.#context.attempts.end();
+  }
+
+  get #uploading(): Uploading | undefined {
+    return this.#state.kind === 'uploading' ? this.#state : undefined;
+  }
+
+  /** Whether waiting would bring nothing more into the bucket. */
+  get isFinished(): boolean {
+    const state = this.#state;
+    if (state.kind === 'refused' || this.#context.attempts.hasEnded) return true;
+    return state.kind === 'uploading' && state.chain.isFinished && state.notes.isFinished;
+  }
+
+  /** Whether all entries of this leadership can be restored. An uploader that has given up is finished, but not complete. */
+  get isComplete(): boolean {
+    return this.#uploading?.chain.isComplete ?? false;
+  }
+
+  /** Whether this leader or the previous one has seen the full that the uploaded entries need. */
+  get hasSeenFull(): boolean {
+    const kind = this.#uploading?.chain.state.kind ?? 'unchecked';
+    return kind === 'unchecked' ? this.#wasOk : kind === 'restorable';
+  }
+
+  /** Milliseconds for which the uploaded entries have been known to lack a full. */
+  get unrestorableMs(): number {
+    const sinceMs = this.#uploading?.chain.brokenSinceMs;
+    return sinceMs === undefined ? 0 : Math.round(this.#member.clock.nowMs() - sinceMs);
+  }
+
+  /** The uploaded index, or 0 unless this leader has found the entries restorable. */
+  get confirmedIndex(): number {
+    return this.#uploading?.chain.state.kind === 'restorable' ? this.#report.uploadedIndex : 0;
+  }
+
+  get progress(): UploadProgress {
+    const { replica, attempts, tasks, backlog } = this.#context;
+    const { appliedIndex, directory } = replica.state;
+    const { uploadedIndex, writer, warning, dates } = this.#report;
+    const state = this.#state;
+    const chain = this.#uploading?.chain;
+    const needsFull = chain === undefined ? !this.#wasOk : chain.brokenSinceMs !== undefined;
+    const obstacle = needsFull && replica.quarantine.isStateSuspect ? MEMBERS_DIFFER : undefined;
+    const problem = 'problem' in state ? state.problem : (attempts.problem ?? tasks.fault ?? obstacle);
+    const working = chain?.state.kind === 'restorable' ? 'ok' : 'starting';
+    // The members keep all entries until the leader knows where the log goes on. A backup that begins with a full needs none.
+    const keepsEntries = chain === undefined && state.kind !== 'refused';
+    return {
+      state: state.kind === 'refused' ? 'refused' : problem === undefined ? working : 'failing',
+      problem,
+      warning,
+      timeline: directory.timeline?.id,
+      uploadedIndex,
+      writer: uploadedIndex > 0 ? writer : undefined,
+      logIndex: keepsEntries ? 0 : (chain?.state.log?.end.index ?? appliedIndex),
+      settledIndex: !needsFull && backlog.pendingMs === 0 ? appliedIndex : uploadedIndex,
+      ...dates,
+    };
+  }
+}

@@ -1,0 +1,218 @@
+/** Writes and reads etcd's format without etcd. packages/cli/test/backup/etcd-move.slow.test.ts has the real programs. */
+import assert from 'node:assert/strict';
+import { execFile } from 'node:child_process';
+import { Readable } from 'node:stream';
+import { describe, it } from 'node:test';
+import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
+import { framedState, StateMachine } from '@quorate/core';
+import { authBuckets } from '@quorate/etcd-files/auth-rows';
+import { KIND, META, metaChecksum } from '@quorate/etcd-files/bolt-format';
+import { rowOf, type WrittenBucket, writeBolt } from '@quorate/etcd-files/bolt-writer';
+import { messageOf } from '@quorate/etcd-files/fields';
+import { sealed } from '@quorate/etcd-files/seal';
+import { nodePlatform } from '@quorate/io/node';
+import { LOCKED_HASH } from '@quorate/io/passwords';
+import { inspectSnapshot } from '@quorate/replica';
+import { piecesOf } from '@quorate/replica/internal';
+import type { Store } from '@quorate/store';
+import { ALL, apply, del, put, range, sweepAll } from '@quorate/testkit/common/store';
+import { SnapshotUnframer } from '@quorate/wal';
+import { spoolEtcdBackup } from '../../src/etcd-conversion/etcd-backup.js';
+import { etcdDatabaseOf, lossesAtEtcd } from '../../src/etcd-conversion/to-etcd.js';
+import { change, IDS, plainDatabaseOf, randomOf, sampleState } from './samples.js';
+
+async function loaded(file: Parameters<typeof piecesOf>[0]): Promise<StateMachine> {
+  const loader = StateMachine.loader(nodePlatform);
+  const unframer = new SnapshotUnframer(nodePlatform, 'the file', (block) => loader.push(block));
+  for await (const piece of piecesOf(file)) unframer.push(piece);
+  return loader.finish(unframer.finish().metadata);
+}
+
+function bytesOf(state: StateMachine): Buffer {
+  const frozen = state.freeze();
+  const bytes = Buffer.concat([...framedState(nodePlatform, IDS, frozen.metadata, frozen.chunks())]);
+  frozen.release();
+  return bytes;
+}
+
+/** The keys at the first, a middle and the last revision. */
+function pastOf(store: Store): unknown[] {
+  const first = Math.max(1, store.compactRevision);
+  const revisions = [first, Math.ceil((first + store.revision) / 2), store.revision];
+  return revisions.map((revision) => store.range(range('\0', '\0', { revision })));
+}
+
+describe("a state in etcd's format", () => {
+  it('comes back byte for byte, although the store changes while it is written', async () => {
+    for (let seed = 1; seed <= 25; seed++) {
+      const state = sampleState(seed, seed === 1 ? 0 : 20 * seed);
+      const { store } = state;
+      if (seed % 5 === 0) {
+        // A deletion of this size only marks subtrees.
+        for (let key = 0; key < 1500; key++) apply(store, put(`many/${key}`, 'x'));
+        apply(store, del('many/', 'many0'));
+      }
+      const expected = state.freeze();
+      const random = randomOf(seed);
+      const pieces: Uint8Array[] = [];
+      for (const piece of etcdDatabaseOf(IDS, state.freeze())) {
+        pieces.push(piece);
+        change(store, random);
+        apply(store, { kind: 'compact', revision: store.revision });
+        sweepAll(store);
+      }
+      const before = Buffer.concat([...framedState(nodePlatform, IDS, expected.metadata, expected.chunks())]);
+      assert.ok(bytesOf(await loaded(sealed(pieces))).equals(before), `seed ${seed}`);
+    }
+  });
+
+  it("keeps keys, their past, leases and users in etcd's own buckets", async () => {
+    for (let seed = 1; seed <= 15; seed++) {
+      const state = sampleState(seed, 30 * seed);
+      const file = plainDatabaseOf(state);
+      const back = await loaded(file);
+      assert.deepEqual(pastOf(back.store), pastOf(state.store));
+      assert.equal(back.store.compactRevision, state.store.compactRevision);
+      assert.deepEqual(back.store.auth.roles, state.store.auth.roles);
+      // The rows hold the order of events, the leases and the users.
+      assert.ok(plainDatabaseOf(back).equals(file), `seed ${seed}`);
+    }
+  });
+
+  it('gives no branch a single child, at which bbolt would panic', async () => {
+    const state = sampleState(1, 0);
+    for (let key = 0; key < 101; key++) apply(state.store, put(`${key}`, 'x'.repeat(20_000)));
+    for (const children of [[101], [100, 2, 2]]) {
+      const file = plainDatabaseOf(state);
+      const pages = [...Array(file.length / 4096).keys()].map((page) => [page, file.subarray(page * 4096)] as const);
+      const branches = pages.filter(([page, at]) => at.readUInt32LE(0) === page && at.readUInt16LE(8) === KIND.branch);
+      assert.deepEqual(
+        branches.map(([, at]) => at.readUInt16LE(10)),
+        children,
+      );
+      assert.deepEqual((await loaded(file)).store.range(ALL), state.store.range(ALL));
+      apply(state.store, put('one more', 'x'.repeat(20_000)));
+    }
+  });
+
+  it('needs no room on the heap for each lease', async () => {
+    const program = fileURLToPath(new URL('./many-leases.js', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=24', program]);
+    assert.ok(Number(stdout) > 250_000 * 8, stdout);
+  });
+
+  it('loses its appendix once etcd has changed the file', async () => {
+    const state = sampleState(3, 50);
+    const file = Buffer.concat([...etcdDatabaseOf(IDS, state.freeze())]);
+    assert.equal((await inspectSnapshot(file)).clusterId, IDS.clusterId);
+    file.writeBigUInt64LE(2n, META.transaction);
+    file.writeBigUInt64LE(metaChecksum(file), META.checksum);
+    assert.notEqual((await inspectSnapshot(file)).clusterId, IDS.clusterId);
+  });
+
+  it('leaves out, and names, the permissions and passwords that etcd cannot keep', async () => {
+    const state = sampleState(1, 0);
+    const { store } = state;
+    apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: 'scrypt$15$8$1$a$b' });
+    const backup = { type: 'read', key: 'quorate:backup', rangeEnd: 'quorate:backup' } as const;
+    apply(store, { kind: 'auth', change: 'grant-cluster-permission', role: 'app', ...backup });
+    assert.deepEqual(lossesAtEtcd(store.freeze()).slice(0, 2), [
+      'these users need a new password at etcd, which checks only bcrypt hashes: anna',
+      'these roles lose the permissions backup and monitor: app',
+    ]);
+    const { roles } = (await loaded(plainDatabaseOf(state))).store.auth;
+    assert.deepEqual(roles.get('app')?.permissions, [{ type: 'read', key: 'k', rangeEnd: '\0' }]);
+  });
+});
+
+function databaseOf(buckets: Record<string, Record<string, Buffer>>): Uint8Array[] {
+  const all = Object.entries<Record<string, Buffer>>({ key: {}, meta: {}, ...buckets }).map(([name, values]) => {
+    const rows = Object.entries(values).map(([key, value]) => rowOf(Buffer.from(key), value));
+    return { name, rows: () => rows.values() };
+  });
+  return [...writeBolt(all.toSorted((one, other) => (one.name < other.name ? -1 : 1)))];
+}
+
+describe('a database that etcd has written', () => {
+  it('gives no access for a range from the empty key, which allows nothing at etcd', async () => {
+    const permissions = ['\0', 'z'].map(
+      (rangeEnd) =>
+        [
+          2,
+          messageOf([
+            [1, 2n],
+            [3, rangeEnd],
+          ]),
+        ] as const,
+    );
+    const { store } = await loaded(sealed(databaseOf({ authRoles: { app: messageOf([[1, 'app'], ...permissions]) } })));
+    assert.deepEqual(store.auth.roles.get('app')?.permissions, []);
+  });
+
+  it('keeps a user with an empty hash locked, and able to get a password', async () => {
+    const state = await loaded(sealed(databaseOf({ authUsers: { anna: messageOf([[1, 'anna']]) } })));
+    const { store } = await loaded(plainDatabaseOf(state));
+    assert.equal(store.auth.users.get('anna')?.passwordHash, LOCKED_HASH);
+    assert.doesNotMatch(lossesAtEtcd(store.freeze()).join(), /anna/);
+    apply(store, { kind: 'auth', change: 'change-password', user: 'anna', passwordHash: 'new' });
+    assert.equal(store.auth.users.get('anna')?.passwordHash, 'new');
+  });
+
+  it('comes with a warning if it is not a snapshot, and its member was one of several', async () => {
+    const member = Buffer.from('{}');
+    const [alone, ofTwo] = [databaseOf({ members: { a: member } }), databaseOf({ members: { a: member, b: member } })];
+    for (const [pieces, expected] of [
+      [Readable.from(ofTwo), /one of 2 members, and lacks the writes/],
+      [Readable.from(alone), /^$/],
+      [sealed(ofTwo), /^$/],
+    ] as const) {
+      const backup = await spoolEtcdBackup(pieces);
+      await backup.close();
+      assert.match(backup.warnings().join(), expected);
+    }
+  });
+});
+
+function keysOnly(name: string, ...keys: Buffer[]): WrittenBucket {
+  return { name, rows: () => keys.map((key) => rowOf(key, Buffer.alloc(0))).values() };
+}
+
+it("warns of etcd's alarm CORRUPT, and of passwords that cannot be checked", async () => {
+  const { store } = sampleState(1, 0);
+  apply(store, { kind: 'auth', change: 'add-user', user: 'anna', passwordHash: '$2a$17$hash' });
+  const alarm = keysOnly(
+    'alarm',
+    messageOf([
+      [1, 7n],
+      [2, 2n],
+    ]),
+  );
+  const backup = await spoolEtcdBackup(
+    sealed(writeBolt([alarm, ...authBuckets(store.auth, LOCKED_HASH), keysOnly('key'), keysOnly('meta')])),
+  );
+  await backup.close();
+  assert.match(backup.warnings().join('\n'), /^etcd has the alarm CORRUPT: .*\n1 users need a new password/);
+});
+
+it('names the keys whose values are too large to be written again', async () => {
+  const state = sampleState(1, 0);
+  const large = 'a'.repeat(1_600_000);
+  for (const write of [put('large', large), put('shrunk', large), put('shrunk', 'a')]) apply(state.store, write);
+  const backup = await spoolEtcdBackup(sealed(etcdDatabaseOf(IDS, state.freeze())));
+  await inspectSnapshot(backup.pieces());
+  await backup.close();
+  assert.match(backup.warnings().join(), /^1 keys are larger than the 1572864 bytes of a request.*: 'large'$/);
+});
+
+describe('a damaged file of etcd', () => {
+  it('is read or refused with its cause under a cap on memory, whatever is changed in it', async () => {
+    const program = fileURLToPath(new URL('mutate.js', import.meta.url));
+    const { stdout } = await promisify(execFile)(process.execPath, ['--max-old-space-size=48', program, '400']);
+    const { causes, mebibytes } = JSON.parse(stdout) as { causes: Record<string, number>; mebibytes: number };
+    assert.ok(mebibytes < 256, `${mebibytes} MiB`);
+    for (const cause of [/cut off/, /cycle/, /outside its place/, /meta page/, /unknown kind/, /appendix/]) {
+      assert.match(Object.keys(causes).join('\n'), cause);
+    }
+  });
+});

@@ -1,0 +1,271 @@
+/** Tests `restore: 'if-empty'` with members in this process, and a backup in a directory. */
+import assert from 'node:assert/strict';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { type AddressInfo, connect, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { pipeline } from 'node:stream';
+import { it, type TestContext } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
+import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
+import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { openArchive } from '../../src/open.js';
+import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
+import { CLUSTER_ID, History, put } from './history.js';
+
+const NAMES = ['a', 'b', 'c'] as const;
+
+/** A directory for members and their bucket. Members that are still open or opening end with the test. */
+class Site {
+  readonly root = mkdtempSync(path.join(tmpdir(), 'quorate-if-empty-'));
+  readonly bucket = path.join(this.root, 'bucket');
+  readonly url = pathToFileURL(this.bucket).href;
+  /** The members' trace events, as `name event reason`. */
+  readonly events: string[] = [];
+  readonly #stop = new AbortController();
+  readonly #opened: Promise<MemberStore>[] = [];
+
+  constructor(t: TestContext) {
+    mkdirSync(this.bucket);
+    t.after(async () => {
+      this.#stop.abort();
+      await Promise.allSettled(this.#opened.map(async (opened) => (await opened).close({ timeoutMs: 200 })));
+      rmSync(this.root, { recursive: true });
+    });
+  }
+
+  /** Fills the bucket with a backup in which `saved` is `yes`. */
+  async save(options?: Parameters<typeof History.begin>[1]): Promise<History> {
+    const history = await History.begin(await openArchive({ url: this.url }), options);
+    await history.log(put('saved', 'yes'));
+    return history;
+  }
+
+  open(name: string, options: Partial<OpenOptions> = {}): Promise<MemberStore> {
+    const opened = open({
+      dir: path.join(this.root, name),
+      name,
+      backup: { url: this.url, intervalMs: 100 },
+      restore: 'if-empty',
+      electionMs: STEADY_ELECTION_MS,
+      segmentBytes: 65_536,
+      signal: this.#stop.signal,
+      trace: { event: (event, { reason = '' }) => void this.events.push(`${name} ${event} ${String(reason)}`) },
+      ...options,
+    });
+    opened.catch(() => {});
+    this.#opened.push(opened);
+    return opened;
+  }
+
+  /** Returns a function that opens a member of a static cluster of three. */
+  async list(): Promise<(name: (typeof NAMES)[number]) => Promise<MemberStore>> {
+    const addresses = (await freePorts(3)).map((port) => `127.0.0.1:${port}`);
+    const members = NAMES.map((name, at) => ({ name, peerUrls: [`http://${addresses[at]}`] }));
+    const cluster = { token: 'the same', members, state: 'new' } as const;
+    return (name) =>
+      this.open(name, {
+        cluster,
+        clientAddress: `${name}:2379`,
+        peer: { listen: addresses[NAMES.indexOf(name)] as string },
+      });
+  }
+
+  async saw(pattern: RegExp): Promise<void> {
+    const evidence = (): string => this.events.join('\n');
+    await waitUntil(() => this.events.some((event) => pattern.test(event)), String(pattern), { evidence });
+  }
+
+  get restorers(): string[] {
+    return this.events.filter((event) => event.endsWith(' restored ')).map((event) => event.split(' ')[0] as string);
+  }
+}
+
+async function saved(store: MemberStore): Promise<string | undefined> {
+  return (await store.kv.get('saved'))?.value.toString();
+}
+
+/** Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled. */
+async function droppingProxy(t: TestContext, port: number): Promise<string> {
+  let count = 0;
+  const server = createServer((socket) => {
+    socket.on('error', () => {});
+    count += 1;
+    if (count === 1) socket.destroy();
+    else pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  t.after(() => void server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+it('restores into an empty directory, and never again over its data', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  const first = await site.open('a');
+  assert.equal(await saved(first), 'yes');
+  const { clusterId, revision } = first.cluster.status();
+  assert.deepEqual([clusterId === CLUSTER_ID, revision > REVISION_GAP], [false, true]);
+  await first.kv.put('saved', 'later');
+  await first.close();
+  rmSync(site.bucket, { recursive: true });
+  assert.equal(await saved(await site.open('a')), 'later');
+  assert.deepEqual(site.restorers, ['a']);
+});
+
+it('starts empty where the prefix holds no backup, and says so', async (t) => {
+  const site = new Site(t);
+  writeFileSync(path.join(site.bucket, 'README'), 'no part of a backup');
+  const { revision, backup } = (await site.open('a')).cluster.status();
+  assert.equal(revision, 1);
+  assert.match(backup?.warning ?? '', /^nothing was restored/);
+  await site.saw(/a backup-warning/);
+});
+
+it('does not restore alone while a cluster dials it that the backup does not name', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  const peer = { listen: `127.0.0.1:${(await freePorts(1))[0]}` };
+  const first = await open({ dir: path.join(site.root, 'lost'), name: 'a', peer });
+  const join: OpenOptions['join'] = (request) => first.cluster.join(request);
+  const second = await open({ dir: path.join(site.root, 'b'), name: 'b', peer: { listen: '127.0.0.1:0' }, join });
+  t.after(() => second.close({ timeoutMs: 200 }));
+  await second.ready();
+  await first.close();
+  const restored = site.open('a', { peer });
+  await site.saw(/a waiting-to-restore a running cluster dials/);
+  await second.close({ timeoutMs: 200 });
+  assert.equal(await saved(await restored), 'yes');
+});
+
+it('waits at a bare mount point if a backup is required', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  renameSync(site.bucket, `${site.bucket}.unmounted`);
+  mkdirSync(site.bucket);
+  const opening = site.open('a', { restore: 'required' });
+  await site.saw(/a waiting-to-restore .* holds no backup, and one is required/);
+  assert.deepEqual(readdirSync(site.bucket), []);
+  rmSync(site.bucket, { recursive: true });
+  renameSync(`${site.bucket}.unmounted`, site.bucket);
+  const store = await opening;
+  assert.deepEqual([await saved(store), store.cluster.status().backup?.warning], ['yes', undefined]);
+});
+
+it('waits for a bucket that cannot be read, and does not start empty', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  renameSync(site.bucket, `${site.bucket}.unmounted`);
+  const opening = site.open('a');
+  await site.saw(/a waiting-to-restore the bucket cannot be read.*does not exist/);
+  renameSync(`${site.bucket}.unmounted`, site.bucket);
+  assert.equal(await saved(await opening), 'yes');
+});
+
+it('fails with the name of a missing file, and restores at the next start once the file is back', async (t) => {
+  const site = new Site(t);
+  const history = await site.save();
+  const name = await history.log(put('saved', 'twice'));
+  await history.log(put('other', 'key'));
+  renameSync(path.join(site.bucket, name), path.join(site.root, 'away'));
+  await assert.rejects(site.open('a'), { message: new RegExp(`${name} is missing.*last good moment.*revision 2`) });
+  renameSync(path.join(site.root, 'away'), path.join(site.bucket, name));
+  assert.equal(await saved(await site.open('a')), 'twice');
+});
+
+it('does not guess between two timelines', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  await site.save({ id: '00000000000000b2' });
+  await assert.rejects(site.open('a'), /2 timelines without children/);
+});
+
+for (const restore of ['if-empty', 'never'] as const) {
+  it(`takes nothing that an interrupted restore has left for data, with ${restore}`, async (t) => {
+    const site = new Site(t);
+    const history = await site.save();
+    const copy = path.join(site.root, 'copy');
+    cpSync(site.bucket, copy, { recursive: true });
+    await (await site.open('a', { backup: { url: pathToFileURL(copy).href } })).close();
+    // The identity of a member that belongs to no cluster yet, as before the restore's last write.
+    await assert.rejects(site.open('b', { name: 'a', join: () => Promise.reject(new Error('no cluster')) }));
+    cpSync(path.join(site.root, 'b', 'identity.json'), path.join(site.root, 'a', 'identity.json'));
+    const snapshots = path.join(site.root, 'a', 'snapshots');
+    writeFileSync(path.join(snapshots, `${readdirSync(snapshots)[0]}.0.tmp`), 'half a snapshot');
+    await history.log(put('saved', 'meanwhile'));
+    assert.equal(await saved(await site.open('a', { restore })), restore === 'never' ? undefined : 'meanwhile');
+  });
+}
+
+it('waits while a member of the cluster that wrote the backup responds, even if it misses a query', async (t) => {
+  const site = new Site(t);
+  const [port] = await freePorts(1);
+  const advertise = await droppingProxy(t, port as number);
+  const old = await site.open('old', { peer: { listen: `127.0.0.1:${port}`, advertise } });
+  const upload = async (value: string): Promise<void> => {
+    await old.kv.put('saved', value);
+    const { appliedIndex } = old.cluster.status();
+    await waitUntil(() => {
+      const { backup } = old.cluster.status();
+      return backup?.state === 'ok' && backup.uploadedIndex >= appliedIndex;
+    }, 'the upload');
+  };
+  await upload('yes');
+  const opening = site.open('new');
+  await site.saw(new RegExp(`new waiting-to-restore member .* still runs at ${advertise}`));
+  await upload('at the last moment');
+  await old.close({ timeoutMs: 30_000 });
+  assert.equal(await saved(await opening), 'at the last moment');
+});
+
+it('waits while the backup grows', async (t) => {
+  const site = new Site(t);
+  const history = await site.save();
+  const last = path.join(site.bucket, await history.log(put('saved', 'at the last moment')));
+  const away = path.join(site.root, 'away');
+  renameSync(last, away);
+  const reasons: string[] = [];
+  const event = (name: string, { reason }: Readonly<Record<string, unknown>>): void => {
+    // The member has chosen its files when it first reports progress.
+    if (name === 'restoring' && existsSync(away)) renameSync(away, last);
+    if (name === 'waiting-to-restore') reasons.push(String(reason));
+  };
+  assert.equal(await saved(await site.open('a', { trace: { event } })), 'at the last moment');
+  assert.match(reasons.join(), /^the backup is still growing/);
+});
+
+it('lets one member of a static cluster restore, and only when all are there', async (t) => {
+  const site = new Site(t);
+  await site.save();
+  const start = await site.list();
+  const two = [start('a'), start('b')];
+  await site.saw(/a waiting-for-members a restore from the backup needs all listed members: waiting for c/);
+  const stores = await Promise.all([...two, start('c')]);
+  assert.deepEqual(await Promise.all(stores.map(saved)), ['yes', 'yes', 'yes']);
+  assert.deepEqual(site.restorers, ['a']);
+  assert.equal(new Set(stores.map((store) => store.cluster.status().clusterId)).size, 1);
+  // The restored member is no second chance for a lost disk.
+  await stores[0]?.kv.put('saved', 'later');
+  await waitUntil(
+    () => stores.every((store) => store.cluster.status().members.every(({ clientAddress }) => clientAddress !== '')),
+    'all have published',
+  );
+  await stores[0]?.close();
+  rmSync(path.join(site.root, 'a'), { recursive: true });
+  await assert.rejects(start('a'), /has already been bootstrapped/);
+});
+
+it('bootstraps a static cluster with a majority if there is no backup, and a late member joins it', async (t) => {
+  const site = new Site(t);
+  const start = await site.list();
+  const [b] = await Promise.all([start('b'), start('c')]);
+  await b.kv.put('saved', 'live');
+  await waitUntil(() => b.cluster.status().backup?.state === 'ok', 'the first full');
+  assert.equal(await saved(await start('a')), 'live');
+  assert.deepEqual(site.restorers, []);
+});
+
+it('needs a bucket', async () => {
+  await assert.rejects(open({ dir: tmpdir(), restore: 'if-empty' }), /restore: 'if-empty' needs the option backup/);
+});

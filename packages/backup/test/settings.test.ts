@@ -1,0 +1,121 @@
+/** URLs, credentials and key files. Nothing here opens a connection. */
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { test } from 'node:test';
+import { inspect } from 'node:util';
+import { credentialSource, parseCredentials } from '../src/bucket/credentials.js';
+import type { Environment, S3Location } from '../src/bucket/target.js';
+import { checkBackupTarget, type S3Settings } from '../src/bucket/target.js';
+import { parseKeys } from '../src/format/keys.js';
+import { readKeyFile } from '../src/open.js';
+
+const SECRET = Buffer.alloc(32, 0xfb);
+const REFUSED = { kind: 'invalid-setting', message: /^(?!.*hunter2)/ };
+
+function addressOf(url: string, s3: S3Settings = {}, env: Environment = {}): string {
+  const { base, prefix, region } = checkBackupTarget({ url, keyFile: 'none', s3 }, env) as S3Location;
+  return `${base}|${prefix}|${region}`;
+}
+
+test('the URL and the settings give the address of the bucket', () => {
+  const endpoint = 'https://s3.example.org:9000/api/';
+  assert.equal(addressOf('s3://b'), 'https://b.s3.us-east-1.amazonaws.com||us-east-1');
+  assert.equal(
+    addressOf('s3://b.c/p/q/', {}, { AWS_REGION: 'eu-west-1' }),
+    'https://s3.eu-west-1.amazonaws.com/b.c|p/q/|eu-west-1',
+  );
+  assert.equal(addressOf('s3://b/p', { endpoint, region: 'auto' }), 'https://s3.example.org:9000/api/b|p/|auto');
+  assert.equal(
+    addressOf('s3://b/', { addressing: 'host' }, { AWS_ENDPOINT_URL: endpoint }),
+    'https://b.s3.example.org:9000/api||us-east-1',
+  );
+});
+
+test('a mistaken URL or endpoint is refused, and not repeated', () => {
+  const urls = [
+    '',
+    '/hunter2',
+    's3://',
+    's3:///a',
+    's3://id:hunter2@b/p',
+    's3://b/p?key=hunter2',
+    's3://b/../c',
+    's3://b//c',
+  ];
+  for (const url of [
+    ...urls,
+    `s3://b/${'a'.repeat(1000)}`,
+    's3://b/\ud800',
+    'file://host/a',
+    'file:///a%2Fb',
+    'file:///a%00',
+  ])
+    assert.throws(() => addressOf(url), REFUSED, url);
+  const endpoints = ['s3.example.org', 'ftp://a', 'https://id:hunter2@a', 'https://a?hunter2'].map((endpoint) => ({
+    endpoint,
+  }));
+  for (const s3 of [...endpoints, { region: 'a/b' }, { endpoint: 'http://127.0.0.1', addressing: 'host' } as const])
+    assert.throws(() => addressOf('s3://b/p', s3), REFUSED);
+  assert.throws(() => checkBackupTarget({ url: 's3://b/p' }, {}), /needs a key file, or 'none'/);
+});
+
+test('a credentials file may be a profile, variables or JSON', () => {
+  const expected = { accessKeyId: 'id', secretAccessKey: 'a/b+c=', sessionToken: 't' };
+  const profile =
+    'aws_access_key_id = id\r\naws_secret_access_key=a/b+c=\r\n# aws_session_token = old\r\naws_session_token = t\r\n';
+  for (const text of [
+    `[other]\naws_access_key_id = x\n[default]\n${profile}[third]\naws_session_token = x`,
+    `[only]\n${profile}`,
+    'export AWS_ACCESS_KEY_ID="id"\nAWS_SECRET_ACCESS_KEY=\'a/b+c=\'\nAWS_SESSION_TOKEN=t',
+    JSON.stringify(expected),
+    '{"Credentials": {"AccessKeyId": "id", "SecretAccessKey": "a/b+c=", "SessionToken": "t"}}',
+  ])
+    assert.deepEqual(parseCredentials(text, 'file', 'default'), expected);
+  for (const text of [
+    'hunter2',
+    '{"a": hunter2',
+    `[a]\n${profile}[b]\n${profile}`,
+    '{"AccessKeyId": "hunter2\\n", "SecretAccessKey": "x"}',
+  ])
+    assert.throws(() => parseCredentials(text, 'file', 'default'), REFUSED);
+});
+
+test("settings come before Amazon's variables and are never mixed with them, and nothing else is asked", async () => {
+  const env = { AWS_ACCESS_KEY_ID: 'a', AWS_SECRET_ACCESS_KEY: 'b', AWS_SESSION_TOKEN: 'c' };
+  const own = { accessKeyId: 'x', secretAccessKey: 'y' };
+  assert.deepEqual(await credentialSource({}, env)?.(), { accessKeyId: 'a', secretAccessKey: 'b', sessionToken: 'c' });
+  assert.deepEqual(await credentialSource(own, env)?.(), own);
+  assert.throws(() => credentialSource({ accessKeyId: 'x' }, env), /secret access key for S3 is missing/);
+  assert.throws(() => credentialSource({ ...own, credentialsFile: 'file' }, {}), /not both/);
+});
+
+test('a key file may be UTF-16, and a key in the place of its path is not repeated', async (t) => {
+  const folder = mkdtempSync(path.join(tmpdir(), 'quorate-archive-'));
+  t.after(() => rmSync(folder, { recursive: true }));
+  const file = path.join(folder, 'keys');
+  await assert.rejects(readKeyFile(file), { message: new RegExp(`^the key file ${file} cannot be read: ENOENT`) });
+  writeFileSync(file, `\ufeff${SECRET.toString('hex')}\r\n`, 'utf16le');
+  assert.equal((await readKeyFile(file)).length, 1);
+  assert.deepEqual(await readKeyFile('none'), []);
+  for (const secret of [SECRET.toString('hex'), SECRET.toString('base64'), Buffer.alloc(32, 255).toString('base64')])
+    await assert.rejects(readKeyFile(secret), {
+      message: 'the key file (its path looks like a key) cannot be read: ENOENT',
+    });
+});
+
+test('a key file has keys in hexadecimal or base64, and comments', () => {
+  const lines = ['\ufeff# new', SECRET.toString('hex'), '', `${SECRET.toString('base64')} # old`, '11'.repeat(32)];
+  const [hex, base64, other] = parseKeys(lines.join('\r\n'), 'keys');
+  assert.equal(hex?.id, base64?.id);
+  assert.notEqual(hex?.id, other?.id);
+  assert.doesNotMatch(inspect(hex, { showHidden: true }) + JSON.stringify(hex), /251|fb ?fb/);
+});
+
+test('a key file with a password or without a key is refused, and its text is not repeated', () => {
+  assert.throws(() => parseKeys('\nhunter2', 'keys'), {
+    message: /^line 2 of keys is not a key(?!.*hunter2).*openssl/,
+  });
+  assert.throws(() => parseKeys('# none\n', 'keys'), { kind: 'invalid-setting', message: /^keys contains no key/ });
+});

@@ -1,0 +1,470 @@
+/** Several timelines in one prefix: the choice of one, moments before a branch, and pruning. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { BucketError } from '../src/common/errors.js';
+import type { Archive } from '../src/format/archive.js';
+import { noteBad, noteEnd, noteSuspicion, noteUnchosen, noteUnproven } from '../src/format/notes.js';
+import type { TimelineRecord } from '../src/format/records.js';
+import { readCatalog, readTimelines } from '../src/read/catalog.js';
+import { listFulls } from '../src/read/fulls.js';
+import { inheritedConflicts, otherTimelines } from '../src/read/lineage.js';
+import { restorable } from '../src/read/restorable.js';
+import { deleteTimeline, planPrune, planRetention, proveRetention } from '../src/retention.js';
+import { at, id, inMemory, LATEST, momentAt, OTHER_KEY, restore, timelineOf, Writer } from './history.js';
+
+/** A timeline that began at `second`, from its parent's entry `index`. */
+function childOf(parent: string, digit: string, second: number, index: number, lastIndex = 20): TimelineRecord {
+  return timelineOf(digit, {
+    parent: { timeline: id(parent), index, lastIndex },
+    clusterId: 1_000 + Number(digit),
+    timeMs: second * 1000,
+    revision: 2 * second,
+  });
+}
+
+/** Writes a full at the timeline's start, and 20 entries. Returns the name of the last file. */
+async function fill(archive: Archive, timeline: TimelineRecord): Promise<string> {
+  const writer = new Writer(archive, 'a', timeline);
+  const start = timeline.timeMs / 1000;
+  await writer.full(start);
+  await writer.log(start + 1, start + 10);
+  return writer.log(start + 11, start + 20);
+}
+
+async function withChild(): Promise<ReturnType<typeof inMemory> & { readonly parentsLast: string }> {
+  const made = inMemory();
+  const parentsLast = await fill(made.archive, timelineOf('1'));
+  await fill(made.archive, childOf('1', '2', 100, 10));
+  return { ...made, parentsLast };
+}
+
+test('only a prefix without timelines is empty', async () => {
+  const { archive, bucket } = inMemory();
+  for (const name of ['README', '0/x', 'other/timelines/x.json', 'timelines/notes'])
+    await bucket.put(name, Uint8Array.of(1));
+  await assert.rejects(restore(archive), { kind: 'empty' });
+  const full = await new Writer(archive).full(1, false);
+  await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /no good moment/ });
+});
+
+test('the child is restored, and earlier moments come from the parent, also past the branch', async () => {
+  const { archive } = await withChild();
+  assert.deepEqual((await restore(archive)).span, [100, 120]);
+  for (const second of [5, 15]) {
+    assert.deepEqual((await restore(archive, at(second))).span, [0, second]);
+    assert.deepEqual((await restore(archive, { kind: 'revision', revision: 2 * second })).span, [0, second]);
+  }
+  assert.deepEqual((await restore(archive, LATEST, { timeline: id('1') })).span, [0, 20]);
+  const { timelines, highestRevision } = await readCatalog(archive);
+  assert.deepEqual([timelines.map(({ children }) => children), highestRevision], [[[id('2')], []], 240]);
+});
+
+test('two timelines without children, and a parent that has grown, need a choice', async () => {
+  const two = await withChild();
+  await fill(two.archive, childOf('1', '3', 200, 20));
+  await assert.rejects(restore(two.archive), { kind: 'ambiguous', choices: [id('2'), id('3')] });
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  await assert.rejects(restore(grown.archive), { kind: 'ambiguous', message: /1+ has grown since 2+ branched/ });
+  assert.deepEqual((await restore(grown.archive, LATEST, { timeline: id('2') })).span, [100, 120]);
+});
+
+test('a lost or damaged record does not hide its timeline', async () => {
+  const { archive, bucket } = await withChild();
+  const name = `timelines/${id('2')}.json`;
+  const text = Buffer.from(bucket.files.get(name) ?? []).toString();
+  bucket.files.set(name, Buffer.from(text.replace('"index": 10', '"index": 11')));
+  await assert.rejects(readTimelines(archive), { kind: 'damaged', file: name });
+  assert.match((await restore(archive)).reading.warnings.join(), /json is damaged/);
+  bucket.files.delete(name);
+  const { span, reading } = await restore(archive);
+  assert.deepEqual([span, reading.warnings], [[100, 120], [`${name} is missing`]]);
+});
+
+test("a child reveals the loss of its parent's tail", async () => {
+  const { archive, bucket, parentsLast } = await withChild();
+  bucket.files.delete(parentsLast);
+  await assert.rejects(restore(archive, at(15)), {
+    kind: 'missing',
+    lastGood: momentAt(10),
+    message: /11 to 20, .* timeline 2/,
+  });
+});
+
+test('a child that died before its first full is passed over, unless it had gone back', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'b', childOf('1', '2', 100, 20)).full(100, false);
+  const { span, reading } = await restore(archive);
+  assert.deepEqual(span, [0, 20]);
+  assert.match(reading.warnings.join(), /timeline 2+ continued this one but has no full/);
+  await archive.ensureTimeline(childOf('1', '3', 110, 10));
+  await assert.rejects(restore(archive), { kind: 'ambiguous', choices: [id('1')] });
+  await fill(archive, childOf('1', '4', 120, 10));
+  assert.deepEqual((await restore(archive)).span, [120, 140]);
+});
+
+test('a child with log files but no full is not passed over, and the error names its parent', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
+  const full = await child.full(100, false);
+  await child.log(101, 102);
+  await assert.rejects(restore(archive), { kind: 'missing', file: `${full}/done`, message: /parent timeline, 1+$/ });
+});
+
+test('timelines are kin if they share an ancestor, even a pruned one', () => {
+  const records = [childOf('1', '2', 0, 0), childOf('1', '3', 0, 0), childOf('2', '4', 0, 0), timelineOf('9')];
+  assert.deepEqual(otherTimelines(records, childOf('1', '2', 0, 0)), { unrelated: [id('9')], children: [id('4')] });
+  assert.deepEqual(otherTimelines(records.slice(0, 1), timelineOf('5')), { unrelated: [id('2')], children: [] });
+});
+
+test('pruning takes only timelines that were replaced before the window', async () => {
+  const { archive, bucket } = await withChild();
+  await fill(archive, childOf('2', '3', 200, 120, 120));
+  const prunable = async (startSecond: number): Promise<string[]> =>
+    planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 1_000_000 - startSecond * 1000 });
+  assert.deepEqual([await prunable(99), await prunable(199), await prunable(500)], [[], [id('1')], [id('1'), id('2')]]);
+  for (const digit of '12') await deleteTimeline(archive, id(digit));
+  assert.ok([...bucket.files.keys()].every((name) => name.includes(id('3'))));
+  assert.deepEqual((await restore(archive)).span, [200, 220]);
+});
+
+async function prunedLongAfter(archive: Archive): Promise<string[]> {
+  return planPrune(archive, await readCatalog(archive), { nowMs: 1_000_000, keepMs: 500_000 });
+}
+
+test('pruning does not settle a choice between timelines, however old they are', async () => {
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  await assert.rejects(prunedLongAfter(grown.archive), { kind: 'ambiguous', message: /has grown/ });
+  const two = await withChild();
+  await fill(two.archive, childOf('1', '3', 200, 20));
+  await assert.rejects(prunedLongAfter(two.archive), { kind: 'ambiguous' });
+});
+
+test('pruning stops at damage in any file that the start of the window or the latest moment needs', async () => {
+  const { archive, bucket } = inMemory();
+  await fill(archive, timelineOf('1'));
+  const child = new Writer(archive, 'b', childOf('1', '2', 100, 20));
+  const needed = [`${await child.full(100)}/000001`, `${await child.full(600)}/000000`, await child.log(601, 602)];
+  await child.log(603, 604);
+  for (const file of needed) {
+    const bytes = bucket.files.get(file) as Uint8Array;
+    bucket.files.set(file, bytes.slice().fill(0, 70));
+    await assert.rejects(prunedLongAfter(archive), { kind: 'damaged', file });
+    bucket.files.set(file, bytes);
+  }
+  assert.deepEqual(await prunedLongAfter(archive), [id('1')]);
+});
+
+test('a child that nobody chose needs a choice, and does not let its parent be pruned', async () => {
+  const { archive } = await withChild();
+  await noteUnchosen(archive, id('1'), id('2'));
+  for (const asked of [restore, prunedLongAfter])
+    await assert.rejects(asked(archive), { kind: 'ambiguous', choices: [id('1'), id('2')] });
+});
+
+test('refused files of a replaced timeline stop neither a restore nor the deletion of that timeline', async () => {
+  const { archive, bucket } = await withChild();
+  bucket.intercept = async (operation, name, perform) => {
+    if (operation === 'get' && name.includes(id('1'))) throw new BucketError('denied', 'archived');
+    return perform();
+  };
+  assert.deepEqual((await restore(archive)).span, [100, 120]);
+  await assert.rejects(restore(archive, at(5)), { kind: 'denied' });
+  assert.equal(await deleteTimeline(archive, id('1')), 6);
+});
+
+test('a moment before a child is not looked up in a parent that may have run beside it', async () => {
+  const grown = await withChild();
+  await new Writer(grown.archive).log(21, 22);
+  const copied = await withChild();
+  await noteUnchosen(copied.archive, id('1'), id('2'));
+  for (const { archive } of [grown, copied]) {
+    await assert.rejects(restore(archive, at(15), { timeline: id('2') }), { kind: 'ambiguous', choices: [id('1')] });
+    assert.deepEqual((await restore(archive, at(15), { timeline: id('1') })).span, [0, 15]);
+  }
+});
+
+test('pruning keeps a parent whose cluster has taken a full within the window', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive).full(600);
+  await fill(archive, childOf('1', '2', 100, 10, 600));
+  assert.deepEqual(await prunedLongAfter(archive), []);
+});
+
+test('pruning keeps the longest window that a leader has noted', async () => {
+  const { archive } = await withChild();
+  await noteEnd(archive, id('2'), { index: 110, keepMs: 950_000, writer: id('a') });
+  await noteEnd(archive, id('2'), { index: 120, keepMs: 1_000, writer: id('b') });
+  assert.deepEqual(await prunedLongAfter(archive), []);
+});
+
+test('a child that has left entries of its own cluster behind without a note is restored with a warning, and stops pruning', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, { ...childOf('1', '2', 100, 10), clusterId: timelineOf('1').clusterId });
+  assert.match((await restore(archive)).reading.warnings.join(), /lacks entries 11 to 20 of 1+: .* old copy/);
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /lacks entries 11 to 20/ });
+});
+
+test('a time that both a child and its parent have needs a choice', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, childOf('1', '2', 10, 20));
+  await assert.rejects(restore(archive, at(15)), { kind: 'ambiguous', choices: [id('1'), id('2')] });
+  assert.equal((await restore(archive, at(15), { timeline: id('1') })).reading.timeline.id, id('1'));
+  assert.equal((await restore(archive, at(25))).reading.timeline.id, id('2'));
+});
+
+test('a chosen writer is followed past the files of a rival that has no key', async () => {
+  const { archive } = inMemory();
+  const [own, rival] = [new Writer(archive, 'a'), new Writer(archive.withoutKeys(), 'b')];
+  await own.full(1);
+  await own.log(2, 6);
+  await rival.log(2, 4);
+  await assert.rejects(restore(archive), { kind: 'plain' });
+  assert.deepEqual((await restore(archive, LATEST, { writers: [own.id] })).span, [1, 6]);
+});
+
+test('a child inherits the warning of each full in doubt, since it may have been restored from any', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'a', timelineOf('1')).full(10);
+  await fill(archive, childOf('1', '2', 30, 20));
+  assert.deepEqual((await restore(archive)).reading.warnings, []);
+  const [full] = await listFulls(archive, id('1'));
+  assert.ok(full);
+  await noteSuspicion(archive, full, 'doubt');
+  assert.match((await restore(archive)).reading.warnings.join(), /may be wrong/);
+});
+
+test('a restore from a distant ancestor inherits its caveats, wherever the timelines between had branched', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await new Writer(archive, 'a', timelineOf('1')).full(10);
+  await fill(archive, childOf('1', '2', 30, 5));
+  await fill(archive, childOf('2', '3', 60, 50, 50));
+  await fill(archive, childOf('3', '4', 90, 0, 80));
+  const full = (await listFulls(archive, id('1'))).at(-1);
+  assert.ok(full);
+  for (const [suspicion, expected] of [
+    ['doubt', [0, 0, 0, 1]],
+    ['dispute', [0, 1, 1, 1]],
+  ] as const) {
+    await noteSuspicion(archive, full, suspicion);
+    const catalog = await readCatalog(archive);
+    assert.deepEqual(
+      catalog.timelines.map(({ record }) => inheritedConflicts(catalog, record).length),
+      expected,
+    );
+  }
+});
+
+test('a moment before a gap comes with a warning if another writer has gone on after it', async () => {
+  for (const [digit, isWarned] of [
+    ['a', false],
+    ['b', true],
+  ] as const) {
+    const { archive } = inMemory();
+    const first = new Writer(archive, 'a');
+    await first.full(1);
+    await first.log(2, 6);
+    await new Writer(archive, digit).full(20);
+    assert.equal((await restore(archive, at(3))).reading.warnings.join().includes('other copy'), isWarned);
+    assert.deepEqual((await restore(archive)).reading.warnings, []);
+  }
+});
+
+const OF_COPY = { writer: id('b'), foundIndex: 10 };
+
+test("a full that a copy left after a gap is in doubt once the cluster's own log goes on", async () => {
+  const { archive } = inMemory();
+  const live = new Writer(archive, 'a');
+  await live.full(0);
+  await live.log(1, 10);
+  await new Writer(archive, 'b').full(30, true, OF_COPY);
+  const latest = async () => {
+    const { span, reading } = await restore(archive);
+    return [span, /on a copy of/.test(reading.warnings.join())];
+  };
+  assert.deepEqual(await latest(), [[30, 30], false]);
+  await live.log(11, 20);
+  assert.deepEqual(await latest(), [[30, 30], true]);
+  await new Writer(archive, 'd').full(30, true, OF_COPY);
+  assert.deepEqual(await latest(), [[30, 30], true]);
+  await new Writer(archive, 'c').full(31);
+  assert.deepEqual(await latest(), [[31, 31], true]);
+  await live.log(21, 30);
+  assert.deepEqual(await latest(), [[31, 31], true]);
+});
+
+async function withStray(): Promise<ReturnType<typeof inMemory> & { readonly first: string }> {
+  const made = inMemory();
+  const live = new Writer(made.archive, 'a');
+  const first = await live.full(0);
+  await live.log(1, 10);
+  await new Writer(made.archive, 'b').full(30, true, OF_COPY);
+  await live.log(11, 40);
+  return { ...made, first };
+}
+
+test('a restore passes over a suspect full, and names it if the older full is damaged', async () => {
+  const { archive, bucket, first } = await withStray();
+  assert.deepEqual((await restore(archive)).span, [0, 40]);
+  const part = bucket.files.get(`${first}/000000`) ?? assert.fail();
+  part[part.length - 1] = (part.at(-1) ?? 0) ^ 1;
+  await assert.rejects(restore(archive), /starts from the doubted full .*30-b/);
+});
+
+test('retention that has not seen the whole log does not make a suspect full the oldest full', async () => {
+  const { archive } = await withStray();
+  await new Writer(archive, 'a').full(40);
+  const window = { nowMs: 40_000, keepMs: 5_000, stepMsMax: 60_000, writer: id('a') };
+  const plan = planRetention(await listFulls(archive, id('1')), window);
+  assert.equal(plan.earliest?.index, 30);
+  await assert.rejects(proveRetention(archive, id('1'), plan), /in doubt/);
+});
+
+const suspectsAfter = async (write: (archive: Archive) => Promise<unknown>): Promise<number[]> => {
+  const { archive } = inMemory();
+  const live = new Writer(archive, 'a');
+  await live.full(0, true, { writer: id('a'), foundIndex: 0 });
+  await live.log(1, 10);
+  await write(archive);
+  const { fulls = [] } = (await readCatalog(archive)).timelines[0] ?? {};
+
+  return fulls.filter(({ mayBeOfCopy }) => mayBeOfCopy).map(({ index }) => index);
+};
+
+const rivals = async (archive: Archive): Promise<void> => {
+  await new Writer(archive, 'c').full(20, true, { writer: id('c'), foundIndex: 10 });
+  await new Writer(archive, 'b').full(30, true, OF_COPY);
+};
+
+const overtaken = async (archive: Archive): Promise<void> => {
+  await new Writer(archive, 'a').full(30);
+  await new Writer(archive, 'b').log(11, 20);
+};
+
+const image = (archive: Archive): Promise<string> => new Writer(archive, 'b').full(30);
+
+test("a full is in doubt beside another copy's full, and also if release 0.6.0 wrote it", async () => {
+  assert.deepEqual(
+    [await suspectsAfter(rivals), await suspectsAfter(overtaken), await suspectsAfter(image)],
+    [[20, 30], [30], [30]],
+  );
+});
+
+test('a later full of the other writer does not hide a suspect full', async () => {
+  const { archive } = await withStray();
+  await new Writer(archive, 'a').full(40, true, { writer: id('a'), foundIndex: 0 });
+  assert.match((await restore(archive)).reading.warnings.join(), /may be that of the other copy/);
+});
+
+test("moments before a suspect full warn too, and a chosen writer's suspect full is not passed over", async () => {
+  const { archive } = await withStray();
+  assert.match((await restore(archive, at(15))).reading.warnings.join(), /may be that of the other copy/);
+  assert.deepEqual((await restore(archive, at(30), { writers: [id('b')] })).span, [30, 30]);
+});
+
+test("retention keeps the original's later full, although a copy of the disks is further in its log", async () => {
+  const { archive } = inMemory();
+  const copy = new Writer(archive, 'a');
+  await copy.full(0);
+  await copy.log(1, 30);
+  await copy.full(30);
+  await copy.log(31, 40);
+  await copy.full(40);
+  const original = new Writer(archive, 'b');
+  original.momentAt = (index) => ({ ...momentAt(index), timeMs: 45_000 });
+  await original.full(20, true, OF_COPY);
+  const deletedAt = async (nowMs: number): Promise<number[]> =>
+    planRetention(await listFulls(archive, id('1')), { nowMs, keepMs: 10_000 }).fulls.map(({ index }) => index);
+  assert.deepEqual(await deletedAt(50_000), []);
+  await copy.log(41, 60);
+  await copy.full(50);
+  await copy.full(60);
+  assert.deepEqual(await deletedAt(60_000), [0, 20, 30, 40]);
+});
+
+test("a restored cluster's timeline inherits the doubt about a copy of the disks", async () => {
+  const { archive } = await withStray();
+  await fill(archive, childOf('1', '2', 50, 40, 40));
+  assert.match((await restore(archive)).reading.caveats.join(), /restored from timeline 1{16}, where .*other copy/);
+});
+
+test('a second restore, which goes back to the first timeline, inherits its doubt too', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await noteUnproven(archive, id('1'), 10);
+  await new Writer(archive).full(20);
+  await fill(archive, childOf('1', '2', 100, 20));
+  assert.deepEqual((await restore(archive)).reading.caveats, []);
+  await fill(archive, childOf('2', '3', 200, 0, 120));
+  assert.match((await restore(archive)).reading.caveats.join(), /after entry 10 could not compare/);
+});
+
+test('neither retention nor pruning relies on a full that a rehearsal has found bad', async () => {
+  const { archive } = await withChild();
+  const writer = new Writer(archive, 'a', childOf('1', '2', 100, 10));
+  await noteBad(archive, await writer.full(110));
+  const newest = await writer.full(120);
+  const plan = planRetention(await listFulls(archive, id('2')), { nowMs: 130_000, keepMs: 15_000 });
+  await assert.rejects(proveRetention(archive, id('2'), plan), /110-a.*verify` has failed at it/);
+  await noteBad(archive, newest);
+  await assert.rejects(prunedLongAfter(archive), /120-a.*verify` has failed at it/);
+});
+
+test('retention keeps the full before a dispute, however many follow, and pruning keeps its timeline', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  for (const index of [10, 20]) await new Writer(archive).full(index);
+  await noteSuspicion(archive, { timeline: id('1'), writer: id('a'), index: 10 }, 'dispute');
+  await new Writer(archive).full(30);
+  assert.deepEqual(planRetention(await listFulls(archive, id('1')), { nowMs: 90_000, keepMs: 15_000 }).fulls, []);
+  await fill(archive, childOf('1', '2', 100, 30, 30));
+  await assert.rejects(prunedLongAfter(archive), { kind: 'ambiguous', message: /found a difference/ });
+});
+
+test('a restore does not stop short of the entries that its catalog has seen', async () => {
+  const { archive, bucket } = inMemory();
+  const last = await fill(archive, timelineOf('1'));
+  const catalog = await readCatalog(archive);
+  bucket.files.delete(last);
+  const { problem } = await restorable(archive, catalog, { evidence: 'listed' });
+  assert.match(problem?.message ?? '', /entries 11 to 20, which existed according to an earlier listing/);
+});
+
+test("beside a copy with a longer log, only the chosen writer's files and notes say where the log ends", async () => {
+  for (const keys of [undefined, [OTHER_KEY]]) {
+    const { archive, bucket } = inMemory();
+    const last = await fill(archive, timelineOf('1'));
+    const copy = new Writer(inMemory(keys, bucket).archive, 'b');
+    copy.textOf = (index) => `copy ${index}`;
+    await copy.log(5, 30);
+    for (const [digit, index] of [
+      ['a', 20],
+      ['b', 30],
+    ] as const)
+      await noteEnd(archive, id('1'), { index, keepMs: 0, writer: id(digit) });
+    const options = { writers: [id('a')] };
+    assert.deepEqual((await restore(archive, LATEST, options)).span, [0, 20]);
+    await noteEnd(archive, id('1'), { index: 25, keepMs: 0, writer: id('c') });
+    assert.match((await restore(archive, LATEST, options)).reading.warnings.join(), /c{16} had reached entry 25/);
+    bucket.files.delete(last);
+    await assert.rejects(restore(archive, LATEST, options), /entries 11 to 20, .* the note of writer a/);
+  }
+});
+
+test('a revision that a forced cluster has used again comes with a warning', async () => {
+  const { archive } = inMemory();
+  await fill(archive, timelineOf('1'));
+  await fill(archive, { ...childOf('1', '2', 10, 10), clusterId: 7 });
+  const warningsAt = async (revision: number): Promise<string> =>
+    (await restore(archive, { kind: 'revision', revision })).reading.warnings.join();
+  assert.match(await warningsAt(30), /timeline 1{16} may have another state at revision 30/);
+  assert.equal(await warningsAt(50), '');
+});

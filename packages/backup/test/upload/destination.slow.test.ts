@@ -1,0 +1,189 @@
+/** Tests a member that starts while the disk of its backup is not mounted. */
+import assert from 'node:assert/strict';
+import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { type TestContext, test } from 'node:test';
+import { pathToFileURL } from 'node:url';
+import { type OpenOptions, open, restore } from '@quorate/replica';
+import { freePorts } from '@quorate/testkit';
+import { waitUntil } from '@quorate/testkit/common/waiting';
+
+/** `swap()` mounts or unmounts a disk, which is empty at first. */
+function machine(t: TestContext) {
+  const root = mkdtempSync(path.join(tmpdir(), 'quorate-mount-'));
+  const at = (name: string) => path.join(root, name);
+  const members: Awaited<ReturnType<typeof open>>[] = [];
+  t.after(() => Promise.all(members.map((member) => member.close())).then(() => rmSync(root, { recursive: true })));
+  mkdirSync(at('other'));
+  return {
+    point: at('point'),
+    start: async (name: string, place = 'point', more: Partial<OpenOptions> = {}) => {
+      const backup = { url: pathToFileURL(at(place)).href };
+      const member = await open({ dir: at(name), backup, trace: { event: () => {} }, ...more });
+      members.push(member);
+      const status = () => member.cluster.status().backup;
+      const isOk = async () => {
+        await waitUntil(() => status()?.state === 'ok', 'ok');
+        await waitUntil(() => readdirSync(at(place)).some((file) => file.startsWith('.generation-')));
+        await member.kv.put('a', 'b');
+        await waitUntil(() => status()?.pendingMs === 0);
+      };
+      const fails = (problem: RegExp) => waitUntil(() => problem.test(status()?.problem ?? ''), String(problem));
+      return { member, isOk, fails, status };
+    },
+    swap: () => {
+      renameSync(at('point'), at('hidden'));
+      renameSync(at('other'), at('point'));
+      renameSync(at('hidden'), at('other'));
+    },
+  };
+}
+
+const succeeds = (call: Promise<unknown>) =>
+  call.then(
+    () => true,
+    () => false,
+  );
+
+const BARE = /mount its disk, or create the empty file \.generation-1 in it/;
+
+test('a member writes nothing into a bare mount point, and goes on once the disk is there', async (t) => {
+  const { point, start, swap } = machine(t);
+  const first = await start('data');
+  await first.isOk();
+  await first.member.close();
+  swap();
+  const second = await start('data');
+  await second.fails(BARE);
+  assert.deepEqual(readdirSync(point), []);
+  swap();
+  await second.isOk();
+});
+
+test('a new member that leads without the mount writes nothing either', async (t) => {
+  const { point, start, swap } = machine(t);
+  const peer = { listen: '127.0.0.1:0' };
+  const first = await start('a', 'point', { name: 'a', peer });
+  await first.isOk();
+  swap();
+  const second = await start('b', 'point', { name: 'b', peer, join: (request) => first.member.cluster.join(request) });
+  await waitUntil(() => succeeds(first.member.cluster.transferLeadership()));
+  await second.fails(BARE);
+  assert.deepEqual(readdirSync(point), []);
+  swap();
+  await second.isOk();
+});
+
+test('the files in a mount point do not pass for the backup once the disk has been accepted', async (t) => {
+  const { point, start, swap } = machine(t);
+  const unmounted = await start('data');
+  await unmounted.isOk();
+  await unmounted.member.close();
+  swap();
+  writeFileSync(path.join(point, '.generation-1'), '');
+  const mounted = await start('data');
+  await mounted.isOk();
+  await mounted.member.close();
+  swap();
+  const again = await start('data');
+  await again.fails(/create the empty file \.generation-2 in it/);
+  writeFileSync(path.join(point, '.generation-2'), '');
+  await again.isOk();
+});
+
+for (const clusterVersionMax of [6, 7]) {
+  test(`a directory is outdated once a leader of version ${clusterVersionMax} has used its copy`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const first = await start('data', 'point', { clusterVersionMax });
+    await first.isOk();
+    await first.member.close();
+    cpSync(point, path.join(point, '../other'), { recursive: true });
+    swap();
+    const second = await start('data', 'point', { clusterVersionMax });
+    await second.isOk();
+    await second.member.close();
+    swap();
+    await (await start('data', 'point', { clusterVersionMax })).fails(/\.generation-2/);
+  });
+}
+
+test('a cluster that is restored from a snapshot knows the directory too', async (t) => {
+  const { point, start, swap } = machine(t);
+  const first = await start('data');
+  await first.isOk();
+  const [snapshot, source] = [first.member.door.snapshot(), [] as Buffer[]];
+  for (let piece = snapshot.next(); piece !== undefined; piece = snapshot.next()) source.push(Buffer.from(piece));
+  snapshot.release();
+  await restore({ dir: path.join(point, '../restored'), name: 'a', source });
+  await first.member.close();
+  swap();
+  await (await start('restored', 'point', { name: 'a' })).fails(BARE);
+});
+
+test('a new URL needs no preparation', async (t) => {
+  const { start } = machine(t);
+  const first = await start('data');
+  await first.isOk();
+  await first.member.close();
+  await (await start('data', 'elsewhere')).isOk();
+});
+
+for (const [when, more, isEmptied] of [
+  ['a restart', {}, false],
+  ['a force', { forceNewCluster: true }, false],
+  ['a restart, also if only its record was copied', {}, true],
+] as const) {
+  test(`a copy that was made while the member ran brings a warning after ${when}`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const first = await start('data');
+    await first.isOk();
+    const filter = (file: string) => !isEmptied || !/[\\/](?:log|full)/.test(path.relative(point, file));
+    cpSync(point, path.join(point, '../other'), { recursive: true, filter });
+    await first.isOk();
+    await first.member.close();
+    swap();
+    const second = await start('data', 'point', more);
+    await second.isOk();
+    assert.match(second.status()?.warning ?? '', /may write to an older copy/);
+  });
+}
+
+for (const found of ['an older copy', 'only the record', 'everything'] as const) {
+  test(`a leader without a note compares a follower's with a place that has ${found}`, async (t) => {
+    const { point, start, swap } = machine(t);
+    const [a, b] = (await freePorts(2)).map((port, at) => ({
+      name: 'ab'.charAt(at),
+      peer: { listen: `127.0.0.1:${port}` },
+    }));
+    const first = await start('a', 'point', a);
+    await first.isOk();
+    const join: OpenOptions['join'] = (request) => first.member.cluster.add({ ...request, promoteWhenCaughtUp: false });
+    const learner = await start('b', 'point', { ...b, join });
+    const filter = (file: string) =>
+      found !== 'only the record' || !/[\\/](?:log|full)/.test(path.relative(point, file));
+    cpSync(point, path.join(point, '../other'), { recursive: true, filter });
+    await first.isOk();
+    await waitUntil(() => learner.status()?.uploadedIndex === first.status()?.uploadedIndex);
+    await learner.member.close();
+    await first.member.close();
+    rmSync(path.join(point, '../a/backup-place'));
+    if (found !== 'everything') swap();
+    const second = await start('a', 'point', a);
+    // The leader's own uploads pass the noted index before the follower is back.
+    await second.isOk();
+    await second.isOk();
+    const isWarned = () => /may write to an older copy/.test(second.status()?.warning ?? '');
+    assert.equal(isWarned(), false);
+    const follower = await start('b', 'point', b);
+    await waitUntil(() => follower.status()?.state === 'ok');
+    await second.isOk();
+    if (found === 'everything') return assert.equal(second.status()?.warning, undefined);
+    await waitUntil(isWarned, 'the warning');
+    // The next leader sees nothing amiss.
+    await waitUntil(() => succeeds(second.member.cluster.promote(follower.member.cluster.status().id)));
+    await waitUntil(() => succeeds(second.member.cluster.transferLeadership()));
+    await follower.isOk();
+    assert.equal(isWarned(), true);
+  });
+}

@@ -1,0 +1,199 @@
+/** Tests what a cluster does about files that are lost or damaged, and about the rehearsals that find them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { MemoryBucket } from '../../src/bucket/memory-bucket.js';
+import { BucketError } from '../../src/common/errors.js';
+import { Archive } from '../../src/format/archive.js';
+import { noteBad } from '../../src/format/notes.js';
+import { rebuild } from '../../src/rebuild/rebuild.js';
+import { verify } from '../../src/rebuild/verify.js';
+import { BackedUpCluster, restored } from './support.js';
+
+test('every member knows the date of the last rehearsal', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 2_000 } });
+  await backed.archive.writeRehearsal(backed.status().timeline ?? '', { timeMs: 1_234, index: 1, revision: 1 });
+  await backed.until(() => backed.cluster.members.every((member) => backed.status(member).verifiedMs === 1_234));
+});
+
+test('[U2] an emptied bucket is noticed at the next upload, and by an idle leader within a minute', async () => {
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
+  await backed.write(2, 1_500);
+  backed.bucket.files.clear();
+  await backed.write(1);
+  await backed.uploaded();
+  await backed.assertRestores();
+  await backed.run(12_000);
+  const { earliestMs = Infinity } = backed.status();
+  backed.bucket.files.clear();
+  await backed.until(() => backed.fulls === 1, 6_000);
+  await backed.assertRestores();
+  await backed.until(() => (backed.status().earliestMs ?? 0) >= earliestMs + 12_000, 1_000);
+  assert.deepEqual([backed.status().gaps, backed.names('timelines/').length], [2, 1]);
+});
+
+test('a busy leader notices within a minute that all but its last files are gone', async () => {
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
+  const listed = backed.names('');
+  await backed.write(3, 1_500);
+  for (const name of listed) backed.bucket.files.delete(name);
+  await backed.write(6, 1_500);
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
+test('a deletion that goes on after the new full is noticed within a minute too', async () => {
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
+  await backed.write(3, 1_500);
+  for (const folder of ['/full/', '/log/']) {
+    const spared = folder === '/log/' ? backed.names(folder).at(-1) : undefined;
+    for (const name of backed.names(folder)) if (name !== spared) backed.bucket.files.delete(name);
+    await backed.write(6, 1_500);
+  }
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
+test('[U2] a full does not count if the bucket was emptied during its upload', async () => {
+  const backed = new BackedUpCluster();
+  const { bucket } = backed;
+  const working = bucket.intercept;
+  bucket.intercept = async (operation, name, perform) => {
+    if (operation === 'put' && name.endsWith('/done')) {
+      bucket.files.clear();
+      bucket.intercept = working;
+    }
+    return perform();
+  };
+  await backed.uploaded();
+  await backed.assertRestores();
+});
+
+test('a rehearsal that the members may not read is only a warning', async () => {
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
+  backed.bucket.intercept = async (_operation, name, perform) => {
+    if (name.includes('/verified/')) throw new BucketError('denied', 'EACCES');
+    return perform();
+  };
+  await backed.until(() => backed.status().warning !== undefined, 5_000);
+  assert.match(`${backed.status().state} ${backed.status().warning}`, /^ok the record of .* cannot be read: EACCES$/);
+});
+
+test('a member that starts at a bare mount point warns until the disk is back', async () => {
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
+  const { leader, bucket } = backed;
+  await backed.write(1, 1_500);
+  leader.kill();
+  const disk = new Map(bucket.files);
+  bucket.files.clear();
+  leader.start();
+  await backed.write(3, 1_500);
+  assert.match(backed.status().warning ?? '', /mount the backup's disk/);
+  bucket.files.clear();
+  for (const [name, bytes] of disk) bucket.files.set(name, bytes);
+  await backed.write(4, 1_500);
+  assert.equal(backed.status().warning, undefined);
+  await backed.assertRestores();
+  // Retention deletes the older full some day.
+  for (const name of disk.keys()) if (name.includes('/full/')) bucket.files.delete(name);
+  await backed.write(4, 1_500);
+  assert.equal(backed.status().warning, undefined);
+});
+
+test('the earliest moment follows a bucket that is emptied while retention runs', async () => {
+  const backed = await BackedUpCluster.started({ limits: { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 60_000 } });
+  const deleting: string[] = [];
+  backed.bucket.intercept = async (operation, name, perform) => {
+    if (operation !== 'delete' || name.includes('_notes')) return perform();
+    deleting.push(name);
+    return new Promise(() => {});
+  };
+  while (deleting.length === 0) await backed.write(1, 2_100);
+  const emptiedMs = backed.leader.seams?.calendar.dateMs() ?? Infinity;
+  backed.bucket.files.clear();
+  await backed.write(2, 1_500);
+  assert.ok((backed.status().earliestMs ?? 0) >= emptiedMs);
+});
+
+for (const [folder, writes] of [
+  ['/000000', 0],
+  ['/log/', 2],
+] as const) {
+  test(`the leader takes a full once a rehearsal has failed at ${folder}`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 3_000 } });
+    await backed.write(writes, 1_500);
+    backed.bucket.files.get(backed.names(folder)[0] ?? '')?.fill(0, 62);
+    await assert.rejects(verify(backed.archive), { kind: 'damaged' });
+    await backed.run(10_000);
+    assert.equal(backed.fulls, 2);
+    await backed.assertRestores();
+  });
+}
+
+test("a replica of a live bucket restores, although it lacks the last files and has the leader's note", async () => {
+  const backed = await BackedUpCluster.started({ limits: { slowPeriodMs: 5_000 } });
+  await backed.write(6, 1_000);
+  const noted = backed.names('/end-').join();
+  while (backed.names('/end-').join() === noted) await backed.write(1, 500);
+  for (const name of backed.names('/log/').slice(-3)) backed.bucket.files.delete(name);
+  assert.ok((await restored(backed.archive, { kind: 'latest' })).store.revision > 6);
+});
+
+test('the date of a rehearsal on a machine whose clock was ahead does not count, and does not stay', async () => {
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
+  const { timeline = '' } = backed.status();
+  for (const [timeMs, expected] of [
+    [8e12, undefined],
+    [1_234, 1_234],
+  ] as const) {
+    await backed.archive.writeRehearsal(timeline, { timeMs, index: 1, revision: 1 });
+    await backed.run(2_500);
+    assert.equal(backed.status().verifiedMs, expected);
+  }
+});
+
+test('no restore takes a full that lacks its hash, and a rehearsal says if it cannot note that', async (t) => {
+  const { archive: plain } = new BackedUpCluster();
+  const seal = plain.sealDone.bind(plain);
+  t.mock.method(Archive.prototype, 'sealDone', (done: Parameters<typeof seal>[0]) => seal({ ...done, stateHash: '0' }));
+  const { archive } = await BackedUpCluster.started();
+  await assert.rejects(rebuild(archive, { kind: 'latest' }), /does not have the hash that it records/);
+  t.mock.method(archive.bucket, 'put', () => Promise.reject(new BucketError('denied', 'read only')));
+  await assert.rejects(verify(archive), /the hash that it records; the bucket has refused a note/);
+});
+
+test('a rehearsal clears only the notes of the files that it has read', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 2_000, bucketCheckMs: 3_000 } });
+  await backed.write(8, 1_000);
+  for (const folder of ['/done', '/log/']) await noteBad(backed.archive, backed.names(folder)[0] ?? '');
+  assert.equal((await verify(backed.archive)).warnings.length, 2);
+  await backed.run(4_000);
+  assert.match(backed.status().warning ?? '', /verify` has failed at it/);
+  await verify(backed.archive, { isWhole: true });
+  assert.deepEqual(backed.names('/bad-'), []);
+});
+
+test('a rehearsal that stops at an older full still tells the leader of damage in the newest', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 12_000, bucketCheckMs: 3_000 } });
+  await backed.write(1);
+  await backed.until(() => backed.fulls === 2);
+  for (const name of backed.names('/000000').filter((one) => one.endsWith('/000000')))
+    backed.bucket.files.get(name)?.fill(0, 62);
+  await assert.rejects(verify(backed.archive), { kind: 'damaged' });
+  await backed.run(4_000);
+  await backed.assertRestores();
+});
+
+test('a member at the wrong place warns again after another has led at the right one', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const [right, wrong] = [backed.leader, backed.cluster.followers[0]];
+  assert.ok(wrong !== undefined);
+  backed.configure(wrong, { bucket: new MemoryBucket() });
+  const lead = async (member: typeof right): Promise<void> => {
+    await backed.write(2, 1_500);
+    backed.leader.replica?.administer({ kind: 'transfer', target: member.id }, () => {});
+    await backed.until(() => backed.cluster.leader === member && backed.status().state === 'ok');
+  };
+  for (const member of [wrong, right, wrong]) await lead(member);
+  await backed.write(2, 1_500);
+  assert.match(backed.status().warning ?? '', /started a new one/);
+});

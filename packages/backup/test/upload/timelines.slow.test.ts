@@ -1,0 +1,500 @@
+/** Tests what a cluster does about other writers in its prefix, about other keys, and about child timelines. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { Directory, removalContext } from '@quorate/core';
+import { EMPTY_CONFIG } from '@quorate/raft';
+import { putOf } from '@quorate/store';
+import { BucketError } from '../../src/common/errors.js';
+import { Archive } from '../../src/format/archive.js';
+import { BackupKey } from '../../src/format/keys.js';
+import { readCatalog, readTimelines } from '../../src/read/catalog.js';
+import { rebuild } from '../../src/rebuild/rebuild.js';
+import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
+import { verify } from '../../src/rebuild/verify.js';
+import { deleteTimeline, planPrune } from '../../src/retention.js';
+import { BackedUpCluster, restored } from './support.js';
+
+const OTHER = 'f'.repeat(16);
+
+test('[U3] a second cluster in a prefix is refused, and uploads nothing until the prefix is free', async () => {
+  const first = await BackedUpCluster.started();
+  const second = new BackedUpCluster({ files: first.bucket.files, limits: { refusedMs: 5_000 } });
+  await second.write(3, 1_000);
+  assert.equal(second.status().state, 'refused');
+  assert.match(second.status().problem ?? '', new RegExp(`timeline ${first.status().timeline} of another cluster`));
+  assert.deepEqual([second.bucket.requests.put, second.eventsOf('backup-stalled').length], [0, 1]);
+  first.bucket.files.clear();
+  await second.uploaded();
+  await second.assertRestores();
+});
+
+for (const [name, isChild, warning] of [
+  ['a child of its timeline', true, /continues this cluster's backup/],
+  ['a stranger that came later', false, /of another cluster/],
+] as const) {
+  test(`a cluster warns of ${name}, and goes on`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
+    const { timeline = '' } = backed.status();
+    const parent = isChild ? { timeline, index: 1, lastIndex: 1 } : undefined;
+    await backed.archive.ensureTimeline({ id: OTHER, clusterId: 1, parent, timeMs: 0, revision: 1 });
+    await backed.write(6, 1_000);
+    await backed.uploaded();
+    assert.match(backed.status().warning ?? '', warning);
+    assert.equal(backed.eventsOf('backup-warning').length, 1);
+    await backed.assertRestores({ timeline });
+  });
+}
+
+test('a forced new cluster goes on in a child timeline', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(2, 1_500);
+  const { timeline: parent } = backed.status();
+  const [survivor] = backed.cluster.followers;
+  assert.ok(survivor);
+  for (const member of backed.cluster.members) member.kill();
+  const old = backed.names(`${parent}/`);
+  survivor.isForced = true;
+  survivor.start();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const records = await readTimelines(backed.archive);
+  assert.equal(records.find(({ id }) => id === backed.status().timeline)?.parent?.timeline, parent);
+  assert.deepEqual(backed.names(`${parent}/`), old);
+  await backed.assertRestores();
+});
+
+for (const isDeposed of [true, false]) {
+  test(`a forced member's uncommitted entries count as the parent's ${isDeposed ? 'not if they differ' : 'if they are equal'}`, async () => {
+    const backed = await BackedUpCluster.started({ size: 3 });
+    await backed.write(2, 1_500);
+    const { leader: survivor, cluster } = backed;
+    const others = cluster.followers;
+    const appendAlone = async (): Promise<void> => {
+      for (const member of others) member.kill();
+      for (let count = 0; count < 30; count++) survivor.execute(putOf(`tail/${count}`, Buffer.alloc(0)));
+      await backed.run(100);
+    };
+    if (isDeposed) {
+      await appendAlone();
+      survivor.kill();
+      for (const member of others) member.start();
+    }
+    await backed.write(2, 1_500);
+    await backed.uploaded();
+    const { uploadedIndex } = backed.status();
+    if (!isDeposed) await appendAlone();
+    force(backed, survivor);
+    await backed.write(1, 1_500);
+    await backed.uploaded();
+    const { parent } = (await backed.archive.readTimeline(backed.status().timeline ?? '')) ?? {};
+    assert.ok(parent);
+    const { warnings } = await rebuild(backed.archive, { kind: 'latest' });
+    if (isDeposed) assert.deepEqual([parent.index < parent.lastIndex, parent.lastIndex], [true, uploadedIndex]);
+    assert.equal(/lacks entries/.test(warnings.join()), isDeposed);
+  });
+}
+
+test("a forced member's uncommitted entries do not hide what the old cluster writes later", async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const { leader: survivor, cluster, archive } = backed;
+  const { timeline: parent } = backed.status();
+  const others = cluster.followers;
+  for (const member of others) member.kill();
+  for (let count = 0; count < 30; count++) survivor.execute(putOf(`tail/${count}`, Buffer.alloc(0)));
+  await backed.run(100);
+  force(backed, survivor);
+  await backed.write(1, 1_500);
+  await backed.uploaded();
+  survivor.kill();
+  for (const member of others) member.start();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  await assert.rejects(rebuild(archive, { kind: 'latest' }), /has grown since/);
+  await backed.assertRestores({ timeline: parent });
+});
+
+test('[U3] a cluster that finds a second writer in its timeline leaves it', async () => {
+  const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 2_000 } });
+  await backed.write(2, 1_000);
+  const { timeline = '', uploadedIndex: index } = backed.status();
+  const { archive } = backed;
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  await backed.until(() => backed.status().timeline !== timeline);
+  await backed.write(2, 1_500);
+  assert.deepEqual(backed.eventsOf('backup-forked'), [{ timeline: backed.status().timeline, parent: timeline }]);
+  await backed.assertRestores({ timeline: backed.status().timeline });
+  await assert.rejects(backed.assertRestores(), { kind: 'ambiguous' });
+  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+  await deleteTimeline(archive, timeline);
+  assert.equal(backed.names('/_notes/left-').length, 1);
+});
+
+function forcesAfter(clusterVersion: number): number[] {
+  const directory = Directory.of([]);
+  const forcing = { timeMs: 1, clusterVersion, commitIndex: 1, revision: 1, lastTerm: 1 };
+  const context = removalContext({ barred: true, severed: true, forcing }, clusterVersion);
+  directory.applyConfigChange({ changes: [], transition: 'auto', context }, EMPTY_CONFIG, 2);
+  return [directory, Directory.decode(directory.encode())].map(({ forces }) => forces.length);
+}
+
+test('a force below cluster version 7 leaves the bytes of the state as release 0.6.0 has them', () => {
+  assert.deepEqual(
+    [forcesAfter(6), forcesAfter(7)],
+    [
+      [1, 0],
+      [1, 1],
+    ],
+  );
+});
+
+test('only the first of two proposed timelines counts, and a state without one keeps its bytes', () => {
+  const directory = Directory.of([]);
+  assert.equal(Buffer.from(directory.encode()).toString(), '{"members":[],"removed":[]}');
+  for (const id of ['1'.repeat(16), OTHER]) directory.applyPublication({ id: 0, timeline: { id } });
+  assert.deepEqual(Directory.decode(directory.encode()).timeline, { id: '1'.repeat(16) });
+});
+
+for (const [name, part] of [
+  ['a log file', '/log/'],
+  ['every file', ''],
+] as const) {
+  test(`the bucket check notices the loss of ${name}, and takes a full`, async () => {
+    const backed = await BackedUpCluster.started({ limits: { bucketCheckMs: 6_000 } });
+    await backed.write(3, 1_500);
+    for (const lost of backed.names(part).slice(0, part === '' ? undefined : 1)) backed.bucket.files.delete(lost);
+    await backed.run(5_000);
+    assert.deepEqual([backed.status().state, backed.status().gaps], ['ok', 1]);
+    await backed.assertRestores();
+  });
+}
+
+const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
+const BRIEF = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
+
+function restartWith(backed: BackedUpCluster, key: BackupKey): void {
+  const { leader } = backed;
+  backed.configure(leader, { keys: [key] });
+  leader.kill();
+  leader.start();
+}
+
+test('a leader whose key cannot read the backup warns, and deletes nothing that the other key restores', async () => {
+  const backed = new BackedUpCluster({ limits: BRIEF });
+  backed.configure(backed.leader, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  const fulls = backed.names('/full/');
+  restartWith(backed, keyOf(2));
+  await backed.write(12, 1_000);
+  assert.match(backed.status().warning ?? '', /keep both keys safe/);
+  assert.ok(fulls.every((name) => backed.bucket.files.has(name)));
+});
+
+test('a rehearsal only warns of the fulls from before encryption was turned on', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(1, 1_500);
+  restartWith(backed, keyOf(1));
+  await backed.write(2, 1_500);
+  const { warnings } = await verify(new Archive({ bucket: backed.bucket, keys: [keyOf(1)] }));
+  assert.match(warnings.join(), /done is not encrypted/);
+});
+
+test('a time that a clock has skipped is refused, also once the wrong date has come', async () => {
+  const backed = await BackedUpCluster.started();
+  const dateMs = (): number => backed.leader.seams?.calendar.dateMs() ?? 0;
+  await backed.write(1, 2_000);
+  const before = { kind: 'time', timeMs: dateMs() } as const;
+  await backed.write(1, 2_000);
+  backed.leader.dateErrorMs = 3_600_000;
+  await backed.write(1, 2_000);
+  backed.leader.dateErrorMs = 0;
+  await backed.write(1, 2_000);
+  const skipped = { kind: 'time', timeMs: dateMs() } as const;
+  backed.leader.dateErrorMs = 7_200_000;
+  await backed.write(1, 2_000);
+  const after = { kind: 'time', timeMs: dateMs() } as const;
+  await backed.write(1, 2_000);
+  await assert.rejects(restored(backed.archive, skipped), { message: /clock was wrong.*choose a revision/ });
+  const { revision } = backed.leader.store;
+  assert.equal((await restored(backed.archive, before)).store.revision, revision - 5);
+  assert.equal((await restored(backed.archive, after)).store.revision, revision - 1);
+});
+
+test('the timeline of a restored cluster begins with its first write, however late the bucket hears of it', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const { leader } = backed;
+  const [parent] = await readTimelines(backed.archive);
+  assert.ok(parent);
+  // A forced member with a raised revision, whose parent has another cluster id, stands in for a restored one.
+  for (const member of backed.cluster.members) member.kill();
+  backed.bucket.files.delete(`timelines/${parent.id}.json`);
+  await backed.archive.ensureTimeline({ ...parent, clusterId: 1 });
+  backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
+  leader.isForced = true;
+  leader.start();
+  backed.leader.store.raiseRevision(REVISION_GAP);
+  await backed.write(1, 2_000);
+  const timeMs = leader.seams?.calendar.dateMs() ?? 0;
+  await backed.write(1, 2_000);
+  backed.bucket.intercept = async (_operation, _name, perform) => perform();
+  await backed.uploaded();
+  await assert.rejects(restored(backed.archive, { kind: 'time', timeMs }), { message: /does not reach back/ });
+});
+
+test('a new leader does not report `ok` before it has seen the full that its log continues', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_500);
+  for (const name of backed.names('/full/')) backed.bucket.files.delete(name);
+  backed.bucket.intercept = (_operation, name, perform) =>
+    name.endsWith('/_notes/') ? new Promise(() => {}) : Promise.resolve(perform());
+  const { leader, logs } = backed;
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.deepEqual([backed.logs.length > logs.length, backed.status().state], [true, 'starting']);
+});
+
+test('retention deletes nothing from a timeline with an old fork, and the cluster leaves that timeline', async () => {
+  const backed = await BackedUpCluster.started({ limits: { ...BRIEF, keepMs: 8_000 } });
+  await backed.write(3, 1_500);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  leader.kill();
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  const files = [...backed.names('/log/'), ...backed.names('/full/')];
+  leader.start();
+  await backed.write(10, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+  assert.ok(files.every((name) => backed.bucket.files.has(name)));
+});
+
+test('a new leader leaves a timeline with a fork that its predecessor has not seen', async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(3, 1_500);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  leader.kill();
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.start();
+  await backed.write(4, 1_500);
+  await backed.uploaded();
+  await backed.assertRestores({ timeline: backed.status().timeline });
+  assert.match(backed.status().warning ?? '', /an empty start cannot restore/);
+});
+
+/** Forces the leader to continue alone, which begins a child timeline. */
+function force(backed: BackedUpCluster, leader: BackedUpCluster['leader']): void {
+  for (const member of backed.cluster.members) member.kill();
+  leader.isForced = true;
+  leader.start();
+}
+
+test('undo refuses a revision that only the parent has, if the cluster has used its number for another write', async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const [survivor] = backed.cluster.followers;
+  assert.ok(survivor);
+  await backed.write(1, 1_500);
+  survivor.kill();
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const target = { kind: 'revision', revision: backed.leader.store.revision } as const;
+  const { timeMs } = (await rebuild(backed.archive, target)).moment;
+  backed.bucket.intercept = () => Promise.reject(new BucketError('unavailable', 'down'));
+  force(backed, survivor);
+  await backed.run(3_000);
+  await backed.write(4, 1_500);
+  backed.bucket.intercept = async (_operation, _name, perform) => perform();
+  await backed.uploaded();
+  const uploaded = backed.status();
+  await assert.rejects(rebuild(backed.archive, target, { timeline: uploaded.timeline, uploaded }), /had left by then/);
+  const { warnings } = await rebuild(
+    backed.archive,
+    { kind: 'time', timeMs },
+    { timeline: uploaded.timeline, uploaded },
+  );
+  assert.match(warnings.join(), /had left by then: repeat with --at/);
+  // A restore from a file gives the cluster another id, and keeps the numbering too.
+  const catalog = await readCatalog(backed.archive);
+  const timelines = catalog.timelines.map((one) => ({ ...one, record: one.record && { ...one.record, clusterId: 1 } }));
+  const options = { timeline: uploaded.timeline, uploaded, catalog: { ...catalog, timelines } };
+  await assert.rejects(rebuild(backed.archive, target, options), /had left by then/);
+});
+
+test('pruning deletes no timeline that only another key restores', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  const { bucket, leader, cluster } = backed;
+  for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  // The leader stores its commit index with its next entry. Without the old key, nothing else shows that the uploads were its own.
+  await backed.write(1);
+  backed.configure(leader, { keys: [keyOf(2)] });
+  force(backed, leader);
+  await backed.write(2, 1_500);
+  await backed.uploaded();
+  const pruned = async (...keys: BackupKey[]): Promise<string[]> => {
+    const archive = new Archive({ bucket, keys });
+    const nowMs = (leader.seams?.calendar.dateMs() ?? 0) + 30 * 86_400_000;
+    return planPrune(archive, await readCatalog(archive), { nowMs, keepMs: 1_000 });
+  };
+  await assert.rejects(pruned(keyOf(2)), { kind: 'wrong-key' });
+  assert.equal((await pruned(keyOf(2), keyOf(1))).length, 1);
+});
+
+test('a cluster that was restored with one key and is started with another warns', async () => {
+  const backed = new BackedUpCluster({ size: 3 });
+  const { leader, cluster } = backed;
+  for (const member of cluster.members) backed.configure(member, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  backed.configure(leader, { keys: [keyOf(2)] });
+  force(backed, leader);
+  await backed.write(2, 1_500);
+  assert.equal(backed.names('timelines/').length, 2);
+  assert.match(backed.status().warning ?? '', /keep both keys safe/);
+});
+
+/** Puts another entry in place of the last one in the bucket, as a copy of the cluster would have written it. */
+async function rewriteLast(backed: BackedUpCluster, keys: BackupKey[]): Promise<void> {
+  const archive = new Archive({ bucket: backed.bucket, keys, isInline: true });
+  const last = backed.logs.at(-1);
+  assert.ok(last);
+  const file = await archive.readLog(last);
+  const entries = file.entries.map((entry) => ({ ...entry, data: Uint8Array.of(6, 0xd1) }));
+  backed.bucket.files.delete(file.name);
+  await archive.put(await archive.sealLog(last.timeline, OTHER, { ...file, entries }));
+}
+
+test('a leader that cannot read the log uploads its own entries again, so that a reader with both keys sees a fork', async () => {
+  for (const isCopy of [false, true]) {
+    const backed = new BackedUpCluster();
+    backed.configure(backed.leader, { keys: [keyOf(1)] });
+    await backed.uploaded();
+    await backed.write(2, 1_500);
+    if (isCopy) await rewriteLast(backed, [keyOf(1)]);
+    restartWith(backed, keyOf(2));
+    await backed.write(1, 1_500);
+    const [timeline] = (await readCatalog(new Archive({ bucket: backed.bucket, keys: [keyOf(2), keyOf(1)] })))
+      .timelines;
+    assert.deepEqual([backed.status().state, (timeline?.forks.length ?? 0) > 0, timeline?.gaps], ['ok', isCopy, []]);
+  }
+});
+
+test("a leader with a new key leaves a plain timeline that is another cluster's", async () => {
+  const backed = await BackedUpCluster.started();
+  await backed.write(2, 1_500);
+  await rewriteLast(backed, []);
+  restartWith(backed, keyOf(1));
+  await backed.write(1, 1_500);
+  assert.equal(backed.eventsOf('backup-forked').length, 1);
+});
+
+test('a new leader finds a fork that a later full has passed', async () => {
+  const backed = await BackedUpCluster.started({ limits: { fullMs: 4_000 } });
+  await backed.write(6, 1_000);
+  const { archive, leader } = backed;
+  const { timeline = '' } = backed.status();
+  const index = backed.logs[0]?.last ?? 0;
+  const entries = [{ index, term: 2, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 1, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+});
+
+test("a child whose files were deleted does not take its parent's later writes for ones that it has replaced", async () => {
+  const backed = await BackedUpCluster.started({ size: 3 });
+  const { archive, leader } = backed;
+  const { timeline: parent = '' } = backed.status();
+  await backed.write(1, 1_500);
+  force(backed, leader);
+  await backed.write(1, 1_500);
+  const index = (backed.logs.findLast(({ timeline }) => timeline === parent)?.last ?? 0) + 1;
+  const entries = [{ index, term: 9, type: 'normal', data: new Uint8Array(0) }] as const;
+  const marks = [{ index, revision: 2, timeMs: 1 }];
+  await archive.put(await archive.sealLog(parent, OTHER, { clusterVersion: 6, previous: undefined, entries, marks }));
+  leader.kill();
+  await deleteTimeline(archive, (await readTimelines(archive)).find(({ id }) => id !== parent)?.id ?? '');
+  leader.isForced = false;
+  leader.start();
+  await backed.write(1, 1_500);
+  await assert.rejects(backed.assertRestores(), { message: /has grown since/ });
+});
+
+test("a rolled-back member that starts at a bare mount point writes no full into the other copy's timeline", async () => {
+  const backed = await BackedUpCluster.started();
+  const { leader, bucket, archive } = backed;
+  await backed.write(1, 1_500);
+  leader.kill();
+  const timeline = backed.logs[0]?.timeline ?? '';
+  const index = (backed.logs.at(-1)?.last ?? 0) + 1;
+  const entries = [0, 1, 2].map(
+    (at) => ({ index: index + at, term: 9, type: 'normal', data: new Uint8Array(0) }) as const,
+  );
+  const marks = [{ index: index + 2, revision: 2, timeMs: 1 }];
+  await archive.put(await archive.sealLog(timeline, OTHER, { clusterVersion: 7, previous: undefined, entries, marks }));
+  const [disk, fulls] = [new Map(bucket.files), backed.names('/full/')];
+  bucket.files.clear();
+  leader.start();
+  await backed.write(8, 1_500);
+  assert.equal(backed.names('/_notes/unproven-').length, 1);
+  // The next leader's term begins after the other copy's last entry.
+  leader.kill();
+  leader.start();
+  await backed.write(2, 1_500);
+  bucket.files.clear();
+  for (const [name, bytes] of disk) bucket.files.set(name, bytes);
+  await backed.write(4, 1_500);
+  assert.notEqual(backed.status().timeline, timeline);
+  assert.deepEqual(backed.names(`${timeline}/full/`), fulls);
+});
+
+test('a pruned timeline that comes back is not passed over for its child', async () => {
+  const backed = await BackedUpCluster.started();
+  const { leader, archive } = backed;
+  await backed.write(1, 1_500);
+  const { timeline = '' } = backed.status();
+  leader.kill();
+  await deleteTimeline(archive, timeline);
+  const parent = { timeline, index: 1_000, lastIndex: 1_000 };
+  await archive.ensureTimeline({ id: OTHER, clusterId: 1, parent, timeMs: 1, revision: 1 });
+  leader.start();
+  await backed.write(2, 1_500);
+  assert.deepEqual(backed.names('/_notes/left-'), [`${timeline}/_notes/left-${OTHER}`]);
+});
+
+test('the entries that a leader with a wrong key uploads again leave the old moments to the old key', async () => {
+  const backed = new BackedUpCluster({ limits: { fileBytes: 512 } });
+  backed.configure(backed.leader, { keys: [keyOf(1)] });
+  await backed.uploaded();
+  await backed.write(8, 1_200, 'v'.repeat(200));
+  const target = { kind: 'revision', revision: backed.leader.store.revision } as const;
+  restartWith(backed, keyOf(2));
+  await backed.write(2, 1_500);
+  const archive = new Archive({ bucket: backed.bucket, keys: [keyOf(1)] });
+  assert.equal((await rebuild(archive, target)).moment.revision, target.revision);
+});
+
+test('a child whose clock was behind at its start notes the times that it shares with its parent', async () => {
+  const backed = await BackedUpCluster.started({ size: 3, limits: { bucketCheckMs: 3_000 } });
+  const { leader } = backed;
+  await backed.write(2, 1_500);
+  leader.dateErrorMs = -3_600_000;
+  force(backed, leader);
+  await backed.write(1, 2_000);
+  leader.dateErrorMs = 0;
+  await backed.write(3, 2_000);
+  const { timelines } = await readCatalog(backed.archive);
+  const [child, parent] = timelines;
+  const longest = child?.notes.clocks.findLast(({ fromMs }) => fromMs === child.record?.timeMs);
+  assert.deepEqual(longest, { fromMs: child?.record?.timeMs, untilMs: parent?.latest?.timeMs });
+});

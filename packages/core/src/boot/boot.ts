@@ -1,0 +1,314 @@
+/**
+ * A member's boot sequence, written as a generator. It yields steps, and the caller performs the I/O for each step.
+ *
+ *   does the data directory belong to a member? --(no)--> create a cluster, alone or with others, or restore or join one
+ *          |                                               |
+ *          +--(yes)--------------------------> read snapshot and log -> the member may send messages
+ *
+ * The caller passes each step's result to next(). If a step fails, the caller aborts the boot. The next boot then resumes from whatever
+ * was written to the data directory (bootstrap.ts).
+ */
+import { type Clock, type Disk, DiskError, type PeerAddress, type Random } from '@quorate/io';
+import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
+import {
+  FORMER_IDENTITY_FILE,
+  type Identity,
+  readIdentity,
+  SNAPSHOT_DIRECTORY,
+  WAL_DIRECTORY,
+  type WalOptions,
+  writeIdentity,
+} from '@quorate/wal';
+import { memberIdText } from '../common/member-id.js';
+import { viewOfNewcomer } from '../members/peer-view.js';
+import { outgrown } from '../state/command-version.js';
+import type { StateMachine } from '../state/state-machine.js';
+import {
+  type Booting,
+  type BootstrapList,
+  CALLER_MS,
+  type CallingPeer,
+  type JoinAnswer,
+  type JoiningMember,
+  type Membership,
+  StartRefused,
+  written,
+} from './boot-steps.js';
+import { bootstrapBatch, initialiseDirectory } from './bootstrap.js';
+import { type BootstrapTimes, type Founding, meetListed } from './listed-start.js';
+import { mayBootstrap } from './may-bootstrap.js';
+import { type RecoveredState, type RecoverySeams, recover } from './recovery.js';
+import { writeRestoredDirectory } from './restored-directory.js';
+import { Restoring } from './restoring.js';
+import { planSoleMember } from './sole-member.js';
+
+/** How a member with an empty data directory finds or creates its cluster. */
+export type Beginning =
+  | { readonly kind: 'found' }
+  | { readonly kind: 'ask' }
+  | { readonly kind: 'listed'; readonly list: () => BootstrapList };
+
+export interface BootOptions
+  extends Omit<JoiningMember, 'instance' | 'formerId'>,
+    Pick<WalOptions, 'onSync' | 'onWrite' | 'segmentBytes'> {
+  readonly beginning: Beginning;
+  /** See OpenOptions. */
+  readonly forceNewCluster: boolean;
+  /** The date of this start, which a force records. Simulations give none. */
+  readonly dateMs?: number;
+  /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
+  readonly restores?: boolean;
+  /** Overrides of BOOTSTRAP_TIMES, for simulations. */
+  readonly times?: Partial<BootstrapTimes>;
+  /** Protocol versions that this member supports. Default: VERSIONS. */
+  readonly versions?: VersionRange | undefined;
+}
+
+export interface BootSeams extends RecoverySeams {
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export interface Booted {
+  readonly identity: Identity;
+  /** Members to connect to until the log contains the configuration. */
+  readonly peers: readonly PeerAddress[];
+  /** True if the data directory was initialised during this boot, with a preassigned member id. */
+  readonly isListed: boolean;
+  readonly recovered: RecoveredState;
+}
+
+/** Number of random hexadecimal groups in an instance id, which identifies a data directory. */
+const INSTANCE_PARTS = 4;
+const INSTANCE_DIGITS = 8;
+
+/** An empty file that exists if the last start had `forceNewCluster`. */
+export const FORCED_FILE: string = 'forced';
+
+/** The files and directories that hold a member's data, apart from its identity. */
+export const MEMBER_DATA: readonly string[] = [WAL_DIRECTORY, SNAPSHOT_DIRECTORY, FORCED_FILE];
+
+/**
+ * Runs the boot sequence. Throws StartRefused if the member must not start, or WalError if the data directory has lost acknowledged data.
+ */
+export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
+  const { segmentBytes, onSync, onWrite } = options;
+  const present = yield* claimDirectory(options.name, seams);
+  const isFresh = present.memberId === 0;
+  const membership = isFresh ? yield* findMembership(options, seams, present) : undefined;
+  if (membership !== undefined) yield* initialise(seams, membership, segmentBytes);
+  const { identity, peers, isListed } = membership ?? { identity: present, peers: [], isListed: false };
+  const { clusterId, memberId } = identity;
+  const log: WalOptions = { clusterId, memberId, segmentBytes, mustExist: true, clock: seams.clock };
+  const logOptions = { ...log, onSync, onWrite };
+  yield* forceOnce(seams, logOptions, options, isFresh);
+  const recovered = yield* recoverInSlices(seams, logOptions, membership?.restored?.state);
+  const refusal = outgrown(recovered.state.store.clusterVersion, options.versions ?? VERSIONS);
+  if (refusal !== undefined) throw new StartRefused(refusal);
+  // Send no messages until the recovered log is known to be durable.
+  yield written((done) => recovered.wal.whenStarted(done));
+  return { identity, peers, isListed, recovered };
+}
+
+/** Gives a data directory that belongs to no cluster its first contents. The identity is written last, and makes them valid. */
+function* initialise(seams: BootSeams, { identity, batch, restored }: Membership, segmentBytes: number): Booting<void> {
+  const { disk, trace } = seams;
+  // An interrupted restore may have left a snapshot, even a complete one.
+  const leftovers = disk.list(SNAPSHOT_DIRECTORY);
+  for (const file of leftovers) yield written((done) => disk.remove(`${SNAPSHOT_DIRECTORY}/${file}`, done));
+  if (leftovers.length > 0) yield written((done) => disk.syncDirectory(SNAPSHOT_DIRECTORY, done));
+  if (restored === undefined) {
+    yield written((done) => initialiseDirectory(seams, identity, segmentBytes, batch, done));
+    return;
+  }
+  yield written((done) => writeRestoredDirectory(seams, identity, restored.state, segmentBytes, done));
+  trace.event('restored', restored.report);
+}
+
+const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and restore again';
+
+const RENAME_ADVICE =
+  "start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name), or restore with --name to choose another";
+/** The name of a member that `open()` was given no name for. */
+const DEFAULT_NAME = 'default';
+const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
+
+const ETCD_DATA =
+  "the data directory holds etcd's data (member/snap/db or member/wal), on which Quorate cannot start, and an empty store would hide it. " +
+  'Restore it into another directory with `quorate snapshot restore`, or copy it from the running etcd with `quorate migrate` (docs/operating/moving-from-etcd.md)';
+
+function holdsEtcdData(disk: Disk): boolean {
+  try {
+    // The data directory may also be etcd's `member` itself.
+    return disk.list('member').includes('wal') || ['member/snap', 'snap'].some((dir) => disk.list(dir).includes('db'));
+  } catch (error) {
+    // A plain file named `member` cannot be listed.
+    if (error instanceof DiskError && error.code === 'io') return false;
+    throw error;
+  }
+}
+
+/**
+ * Returns the data directory's identity. If the data directory is empty, creates an identity from the member's name and a new instance id.
+ */
+function* claimDirectory(name: string, { disk, platform, random }: BootSeams): Booting<Identity> {
+  const present = readIdentity(disk, platform);
+  if ((present?.memberId ?? 0) === 0 && holdsEtcdData(disk)) throw new StartRefused(ETCD_DATA);
+  if (present === undefined) {
+    if (disk.list(WAL_DIRECTORY).length > 0) {
+      throw new StartRefused(`the data directory has a log but no identity: its member is unknown; ${RESTORE_ADVICE}`);
+    }
+    // A snapshot without an identity file suggests an interrupted restore. Refuse to start: a new, empty cluster would make it seem that
+    // the restored data was lost.
+    if (disk.list(SNAPSHOT_DIRECTORY).length > 0) {
+      throw new StartRefused(`the data directory has a snapshot but no identity: ${RESTORE_ADVICE}`);
+    }
+    if (/\p{Cc}/u.test(name)) {
+      throw new StartRefused(`a new member's name must not contain control characters: ${JSON.stringify(name)}`);
+    }
+    const identity: Identity = { clusterId: 0, memberId: 0, name, instance: drawInstance(random) };
+    yield written((done) => writeIdentity(disk, platform, identity, done));
+    return identity;
+  }
+  if (present.name !== name) {
+    const advice = present.name === DEFAULT_NAME ? `${RENAME_ADVICE}. ${EMBEDDED_ADVICE}` : RENAME_ADVICE;
+    const [owner, given] = [present.name, name].map((one) => JSON.stringify(one));
+    throw new StartRefused(
+      `the data directory belongs to member ${owner}, it cannot be started as ${given}: ${advice}`,
+    );
+  }
+  return present;
+}
+
+/** Joins or creates a cluster for a member whose data directory is empty. */
+function* findMembership(options: BootOptions, seams: BootSeams, identity: Identity): Booting<Membership> {
+  const restoring = options.restores === true ? new Restoring(seams) : undefined;
+  for (;;) {
+    const membership = yield* findOnce(options, seams, identity, restoring);
+    if (membership !== undefined) return membership;
+  }
+}
+
+/** Makes one attempt to join or create a cluster. Returns undefined if the findings about other members may be outdated. */
+function* findOnce(
+  options: BootOptions,
+  seams: BootSeams,
+  identity: Identity,
+  restoring: Restoring | undefined,
+): Booting<Membership | undefined> {
+  const { beginning, name, peerAddress, clientAddress, times } = options;
+  const former = readIdentity(seams.disk, seams.platform, FORMER_IDENTITY_FILE);
+  const founding = { times, hasBelonged: former !== undefined, restoring };
+  if (beginning.kind === 'listed') return yield* meetListed(seams, identity, beginning.list(), founding);
+  if (beginning.kind === 'found') return yield* found(options, seams, identity, founding);
+  const { instance } = identity;
+  const request = { name, peerAddress, clientAddress, instance, ...(former && { formerId: former.memberId }) };
+  const answer = (yield { kind: 'join', request }) as JoinAnswer;
+  if (answer.kind === 'joined') {
+    const { clusterId, memberId, members } = answer;
+    const peers = members.filter(({ id }) => id !== memberId);
+    return { identity: { ...identity, clusterId, memberId }, batch: undefined, peers, isListed: false };
+  }
+  if (answer.kind === 'found' && answer.list !== undefined) {
+    return yield* meetListed(seams, identity, answer.list, { ...founding, isFromJoin: true });
+  }
+  // Check whether an existing cluster has already added this member. That is only possible if the member has a peer address.
+  if (answer.kind === 'nothing' && peerAddress !== '') yield* refuseIfKnown();
+  return yield* found(options, seams, identity, founding);
+}
+
+/**
+ * Throws StartRefused if an existing cluster has just added this member. Without this check, the member would create a second cluster (a
+ * split brain).
+ */
+function* refuseIfKnown(): Booting<void> {
+  const caller = (yield { kind: 'await-caller', forMs: CALLER_MS }) as CallingPeer | undefined;
+  if (caller === undefined) return;
+  throw new StartRefused(
+    `join returned nothing, but member ${memberIdText(caller.from)} of cluster ${memberIdText(caller.clusterId)} knows this member already: ` +
+      "let join return the result of cluster.join(), or { found: 'alone' } where there is no cluster",
+  );
+}
+
+/** Creates or restores a single-member cluster. */
+function* found(
+  { name, peerAddress, clientAddress }: BootOptions,
+  { random }: BootSeams,
+  identity: Identity,
+  { hasBelonged, restoring }: Founding,
+): Booting<Membership | undefined> {
+  // Other members are no part of the evidence here: either the `join` callback has asked them, or there is nobody to ask.
+  const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
+  if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
+  const ids = random.stream('founding');
+  const draw = (): number => 1 + ids.integer(Number.MAX_SAFE_INTEGER - 1);
+  const founder = { ...identity, clusterId: draw(), memberId: draw() };
+  const { memberId: id, instance } = founder;
+  const self = { name, peerAddress, clientAddress };
+  if (restoring !== undefined) {
+    const hasBackup = yield* restoring.hasBackup();
+    if (hasBackup === undefined) return undefined;
+    const record = { id, ...self, instance, promoteWhenCaughtUp: false };
+    if (hasBackup) return yield* restoring.restore(founder, [record], viewOfNewcomer(0, id));
+  }
+  yield { kind: 'before-bootstrap', isAlone: true };
+  return { identity: founder, batch: bootstrapBatch(id, self, instance), peers: [], isListed: false };
+}
+
+function drawInstance(random: Random): string {
+  const stream = random.stream('instance');
+  const parts = Array.from({ length: INSTANCE_PARTS }, () => stream.integer(16 ** INSTANCE_DIGITS));
+  return parts.map((part) => part.toString(16).padStart(INSTANCE_DIGITS, '0')).join('');
+}
+
+/** Interval at which a long recovery reports its progress. */
+const PROGRESS_MS = 3_000;
+
+/** Reads the data directory in slices, so that the process can do other work. */
+function* recoverInSlices(seams: BootSeams, options: WalOptions, restored?: StateMachine): Booting<RecoveredState> {
+  const progress = { snapshotPercent: 0, appliedIndex: 0 };
+  const recovery = recover(seams, options, restored, progress);
+  let reportedMs = seams.clock.nowMs();
+  for (let step = recovery.next(); ; step = recovery.next()) {
+    if (step.done === true) return step.value;
+    if (seams.clock.nowMs() - reportedMs >= PROGRESS_MS) {
+      reportedMs = seams.clock.nowMs();
+      seams.trace.event('recovering', { ...progress });
+    }
+    yield { kind: 'breathe' };
+  }
+}
+
+/**
+ * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
+ * otherwise split the new cluster at the next restart.
+ */
+function* forceOnce(seams: BootSeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
+  const { disk, trace } = seams;
+  const { forceNewCluster: isForced, dateMs = 0 } = options;
+  const wasForced = disk.list('').includes(FORCED_FILE);
+  if (isForced && wasForced) {
+    const advice = `the last start had --force-new-cluster too: remove the flag. To force again, delete the file \`${FORCED_FILE}\` in the data directory`;
+    trace.event('force-ignored', { advice });
+  }
+  if (isForced === wasForced) return;
+  if (isForced && !isFresh) yield* becomeOnlyMember(seams, log, Math.floor(dateMs));
+  yield written((done) => (isForced ? disk.create(FORCED_FILE, 0, done) : disk.remove(FORCED_FILE, done)));
+  yield written((done) => disk.syncDirectory('', done));
+}
+
+/** Durably appends the entries that make this member the only one in its cluster. Idempotent, so it can be repeated after a crash. */
+function* becomeOnlyMember(seams: BootSeams, options: WalOptions, timeMs: number): Booting<void> {
+  const { initial, wal, state } = yield* recoverInSlices(seams, options);
+  yield written((done) => wal.whenStarted(done));
+  const { clusterVersion, revision } = state.store;
+  const plan = planSoleMember(initial, options.memberId, { clusterVersion, revision, timeMs });
+  if (plan.kind === 'change') {
+    yield written((done) => wal.append(plan.batch, done));
+    seams.trace.event('forced-new-cluster', { memberId: options.memberId, index: plan.batch.hardState?.commit });
+  }
+  yield written((done) => wal.close(done));
+  if (plan.kind === 'stranger') {
+    throw new StartRefused('the log in the data directory has no cluster with this member: there is nothing to force');
+  }
+}

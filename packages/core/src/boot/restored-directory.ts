@@ -1,0 +1,64 @@
+/** Writes the data directory of a member of a restored cluster. */
+
+import type { DiskDone } from '@quorate/io';
+import type { SnapshotMetadata } from '@quorate/raft';
+import { type Identity, SnapshotWriter } from '@quorate/wal';
+import { SNAPSHOT_SLICE_BYTES } from '../common/limits.js';
+import { restoredBatch } from '../state/restore.js';
+import type { StateMachine } from '../state/state-machine.js';
+import { type DirectorySeams, initialiseDirectory } from './bootstrap.js';
+
+/**
+ * Writes a restored data directory: first the snapshot, then the log, then the identity file. The identity file comes last so that no
+ * member can start from a half-written data directory.
+ */
+export class RestoredDirectory {
+  readonly #seams: DirectorySeams;
+  readonly #identity: Identity;
+  readonly #segmentBytes: number;
+  readonly #writer: SnapshotWriter;
+
+  /** `position` is the position of the restored snapshot in the new log, as returned by restoredPosition(). */
+  constructor(seams: DirectorySeams, identity: Identity, position: SnapshotMetadata, segmentBytes: number) {
+    this.#seams = seams;
+    this.#identity = identity;
+    this.#segmentBytes = segmentBytes;
+    this.#writer = new SnapshotWriter(seams.disk, seams.platform, identity, position);
+  }
+
+  /** Appends a chunk of the serialised state. The caller must not modify the chunk until `done` is called. */
+  write(chunk: Uint8Array, done: DiskDone): void {
+    this.#writer.write(chunk, done);
+  }
+
+  finish(done: DiskDone): void {
+    this.#writer.finish((error) => {
+      if (error === undefined)
+        initialiseDirectory(this.#seams, this.#identity, this.#segmentBytes, restoredBatch(), done);
+      else done(error);
+    });
+  }
+}
+
+export function writeRestoredDirectory(
+  seams: DirectorySeams,
+  identity: Identity,
+  state: StateMachine,
+  segmentBytes: number,
+  done: DiskDone,
+): void {
+  const frozen = state.freeze();
+  const folder = new RestoredDirectory(seams, identity, frozen.metadata, segmentBytes);
+  const chunks = frozen.chunks();
+  const next: DiskDone = (error) => {
+    const chunk = error === undefined ? chunks.next(SNAPSHOT_SLICE_BYTES) : undefined;
+    if (chunk !== undefined) {
+      folder.write(chunk, next);
+      return;
+    }
+    frozen.release();
+    if (error === undefined) folder.finish(done);
+    else done(error);
+  };
+  next(undefined);
+}

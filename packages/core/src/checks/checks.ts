@@ -1,0 +1,279 @@
+/**
+ * Compares the members' states (docs/internals/member-checks.md). This file is every member's part.
+ *
+ *     leader         appends a check entry                                  coordinator.ts, schedule.ts
+ *     every member   hashes its state at that entry, and sends the hash     state-hash.ts
+ *     leader         appends the result, and an alarm if need be            verdict.ts, witnesses.ts
+ *     every member   keeps the result in its member directory               members/check-record.ts
+ *
+ * A check also precedes each snapshot transfer (copy-gate.ts), and every hash comes with its state's origin (members/origin.ts).
+ *
+ * A member that the result lists as differing is shut off (quarantine.ts).
+ */
+
+import type { Tracer } from '@quorate/io';
+import { type Entry, type MemberId, NO_MEMBER } from '@quorate/raft';
+import { SINCE } from '@quorate/store/model/features';
+import type { CheckMessage, HashMessage, Origin, PeerMessage } from '@quorate/transport/wire';
+import { type Failure, failureToCatchUp, noLeader, type Result, success } from '../common/failure.js';
+import { REPLICA_LIMITS } from '../common/limits.js';
+import type { ReplicaOptions } from '../common/options.js';
+import {
+  asksForOrigins,
+  type CheckResult,
+  type CheckStatus,
+  checkEntryKind,
+  encodeCheck,
+} from '../members/check-record.js';
+import { UNKNOWN_SOURCE } from '../members/origin.js';
+import type { ReadDone } from '../requests/reads.js';
+import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
+import { StateHash } from './state-hash.js';
+
+/** Share of a member's time for hashing. Each slice has a turn of its own, so requests pass in between. */
+const HASHING_SHARE = 0.4;
+/** Most milliseconds of a tick that one slice uses up, so that a check also ends on a slow or busy machine. */
+const SLICE_PERIOD_MS_MAX = 5;
+
+export interface ChecksOwner extends CoordinatorOwner {
+  readonly trace: Tracer;
+  read(done: ReadDone): void;
+  /** Returns the reason why the cluster's version does not allow this entry, and whether that may change in a moment. */
+  versionRefusal(data: Uint8Array): { readonly refusal: Failure | undefined; readonly isEarly: boolean };
+}
+
+interface Waiter {
+  /** The caller waits for a check whose entry comes after this index. */
+  readonly afterIndex: number;
+  readonly done: (result: Result<CheckStatus>) => void;
+  /** The latest tick at which a check was possible. */
+  hopefulTick: number;
+}
+
+/** This member's part in one check. */
+interface Testimony {
+  readonly hash: StateHash;
+  /** The term of the check entry. */
+  readonly term: number;
+  /** Undefined if the leader runs release 0.6.0. */
+  readonly origin: Origin | undefined;
+}
+
+export class MemberChecks {
+  /** Numbers of the results that this member has applied since its start. */
+  readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
+  readonly #options: ReplicaOptions;
+  readonly #owner: ChecksOwner;
+  readonly #coordinator: Coordinator;
+  /** The testimony at the latest check entry that this process has applied. */
+  #testimony: Testimony | undefined;
+  /** Milliseconds of this tick that no slice has used up. */
+  #leftMs = 0;
+  #waiters: Waiter[] = [];
+  #nextRequestTick = 0;
+  #isStartCheckDue: boolean;
+  #nowTick = 0;
+
+  constructor(options: ReplicaOptions, owner: ChecksOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#coordinator = new Coordinator(options, { ...owner, send: (to, message) => this.#send(to, message) });
+    this.#isStartCheckDue = options.checkAtStart === true;
+  }
+
+  /** The latest check, or undefined before the first. */
+  get status(): CheckStatus | undefined {
+    const record = this.#owner.state().directory.check;
+    if (record === undefined) return undefined;
+    const { clusterVersion: _version, members, differing, ...rest } = record;
+    return { ...rest, members: members.map((member) => ({ ...member })), differing: [...differing] };
+  }
+
+  /** True if a majority has found this member's state to differ. */
+  get isInDoubt(): boolean {
+    return this.#owner.state().directory.differs(this.#options.memberId);
+  }
+
+  get isBusy(): boolean {
+    return this.#coordinator.isBusy || this.#hash?.isRunning === true || this.#waiters.length > 0 || this.isInDoubt;
+  }
+
+  get hasSlice(): boolean {
+    return this.#leftMs > 0 && this.#hash?.isRunning === true;
+  }
+
+  get #hash(): StateHash | undefined {
+    return this.#testimony?.hash;
+  }
+
+  /** Whether this member, as the leader, may begin to send its state to another member. */
+  mayCopyTo(id: MemberId): boolean {
+    return !this.isInDoubt && this.#coordinator.mayCopyTo(id);
+  }
+
+  /** Calls `done` with the result of a check that begins after this call. That takes as long as the slowest member hashes. */
+  request(done: Waiter['done']): void {
+    this.#owner.read((read) => {
+      const failure = failureToCatchUp(read);
+      if (failure !== undefined) {
+        done(failure);
+        return;
+      }
+      this.#waiters.push({ afterIndex: this.#owner.state().appliedIndex, done, hopefulTick: this.#nowTick });
+      this.#nextRequestTick = 0;
+    });
+  }
+
+  /** Call this for each applied entry that is no store command, before the next entry is applied. */
+  applied({ data, term }: Entry): void {
+    const kind = checkEntryKind(data);
+    if (kind === undefined) return;
+    const state = this.#owner.state();
+    const former = this.#hash;
+    former?.abort();
+    this.#testimony = undefined;
+    if (kind === 'result') {
+      if (former !== undefined) this.#noteAgreement(former);
+      this.#announce();
+    } else if (asksForOrigins(data) || !this.#abstains) {
+      const hash = new StateHash(this.#owner.platform, state);
+      this.#testimony = { hash, term, origin: asksForOrigins(data) ? state.origin : undefined };
+      this.#coordinator.reached(hash.index, hash.revision);
+    }
+  }
+
+  receive(from: MemberId, message: CheckMessage): void {
+    if (message.kind === 'check-request') this.#coordinator.want(message.index);
+    else if (message.kind === 'hash') this.#coordinator.receive(from, message);
+    else if (message.index <= this.#owner.state().appliedIndex) this.#send(from, this.#responseFor(message.index));
+  }
+
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    this.#leftMs = this.#options.tickMs;
+    if (this.#isStartCheckDue) this.#requestStartCheck();
+    if (this.#waiters.length > 0) this.#serveWaiters();
+    this.#coordinator.tick(nowTick);
+  }
+
+  /** Hashes one slice, if one is due. */
+  turn(): void {
+    const hash = this.#hash;
+    if (hash === undefined || !this.hasSlice) return;
+    const begunMs = this.#owner.clock.nowMs();
+    hash.step(this.#options.limits?.snapshotSliceBytes ?? REPLICA_LIMITS.snapshotSliceBytes);
+    const periodMs = (this.#owner.clock.nowMs() - begunMs) / HASHING_SHARE;
+    // A clock that is too coarse to measure the slice must not make hashing free.
+    this.#leftMs -= periodMs > 0 ? Math.min(periodMs, SLICE_PERIOD_MS_MAX) : SLICE_PERIOD_MS_MAX;
+    if (!hash.isRunning) this.#send(this.#owner.raft.leader, this.#responseFor(hash.index));
+    else if (this.hasSlice) this.#owner.requestTurn();
+  }
+
+  failAll(reason: Failure): void {
+    this.#hash?.abort();
+    for (const { done } of this.#waiters.splice(0)) done(reason);
+  }
+
+  /** A leader of release 0.6.0 would count a copy as a witness, so a copy gives it no hash until a check has found no difference. */
+  get #abstains(): boolean {
+    const { origin, directory } = this.#owner.state();
+    const { index = 0, result } = directory.check ?? {};
+    const isCopy = origin.sources.some((source) => source !== UNKNOWN_SOURCE);
+    return isCopy && !this.isInDoubt && (index <= origin.copiedIndex || result === 'different');
+  }
+
+  #responseFor(index: number): HashMessage {
+    const testimony = this.#hash?.index === index ? this.#testimony : undefined;
+    const { hash, isRunning = false } = testimony?.hash ?? {};
+    if (hash === undefined) return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
+    // The leader of a later term may run release 0.6.0.
+    const origin = testimony?.term === this.#owner.raft.term ? testimony.origin : undefined;
+    return { kind: 'hash', index, status: 'done', hash, ...(origin && { origin }) };
+  }
+
+  /** Records an equal check in the origin, if the state in memory is the one that took part. A replay must not do that: files may differ. */
+  #noteAgreement({ index, hash }: StateHash): void {
+    const state = this.#owner.state();
+    const { check } = state.directory;
+    const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
+    // An alarm that outlasts an equal check must also outlast the next one.
+    if (isEqual && state.origin.copiedIndex < index && !state.isAlarmed)
+      state.origin = { ...state.origin, agreedIndex: index };
+  }
+
+  #send(to: MemberId, message: PeerMessage): void {
+    if (to === this.#options.memberId) this.receive(to, message as CheckMessage);
+    else if (to !== NO_MEMBER) this.#owner.send(to, message);
+  }
+
+  #announce(): void {
+    const { status } = this;
+    // A new member that catches up applies results from before its time.
+    if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
+    const { result, index, revision, members, witnesses, differing, stopped } = status;
+    const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
+      members
+        .filter(isMeant)
+        .map(({ name }) => name)
+        .join(', ');
+    this.totals[result] += 1;
+    this.#owner.trace.event('check', {
+      result,
+      index,
+      revision,
+      differing: names(({ id }) => differing.includes(id)),
+      stopped: names(({ id }) => id === stopped),
+      unchecked: names(({ hash }) => hash === undefined),
+      witnesses,
+      isAlarmed: this.#owner.state().isAlarmed,
+      hashes: members.map(({ name, hash }) => `${name}=${hash?.toString(16).padStart(8, '0') ?? 'none'}`).join(' '),
+    });
+  }
+
+  #requestStartCheck(): void {
+    if (this.#owner.raft.leader === NO_MEMBER || this.#owner.state().store.clusterVersion < SINCE.memberChecks) return;
+    this.#isStartCheckDue = false;
+    this.request((result) => {
+      this.#isStartCheckDue = !result.ok && !this.isInDoubt;
+    });
+  }
+
+  #serveWaiters(): void {
+    const { raft } = this.#owner;
+    const { electionTicks, requestTimeoutTicks } = this.#options;
+    const { refusal, isEarly } = this.#owner.versionRefusal(encodeCheck());
+    const isPossible = refusal === undefined && raft.leader !== NO_MEMBER;
+    for (const waiter of this.#waiters.splice(0)) {
+      if (isPossible) waiter.hopefulTick = this.#nowTick;
+      const status = this.#resultAfter(waiter.afterIndex);
+      const isHopeless =
+        this.#nowTick - waiter.hopefulTick > requestTimeoutTicks || (refusal !== undefined && !isEarly);
+      if (status !== undefined) waiter.done(success(status));
+      else if (isHopeless) waiter.done(refusal ?? noLeader);
+      else this.#waiters.push(waiter);
+    }
+    const last = this.#waiters.at(-1);
+    if (last === undefined || !isPossible || this.#nowTick < this.#nextRequestTick) return;
+    // The request is repeated, because a message or a leader may be lost.
+    this.#nextRequestTick = this.#nowTick + electionTicks;
+    this.#send(raft.leader, { kind: 'check-request', index: last.afterIndex });
+  }
+
+  #resultAfter(index: number): CheckStatus | undefined {
+    const state = this.#owner.state();
+    if (!isAlone(state)) return (state.directory.check?.index ?? 0) > index ? this.status : undefined;
+    const { memberId: id, name } = this.#options;
+    return loneCheck({ id, name }, state.appliedIndex, state.store.revision, this.#owner.calendar.dateMs());
+  }
+}
+
+/** The result for a member that has nobody to compare with. */
+export function loneCheck(
+  member: { readonly id: number; readonly name: string },
+  index: number,
+  revision: number,
+  dateMs: number,
+): CheckStatus {
+  const result = 'not-checked';
+  return { result, index, revision, dateMs: Math.floor(dateMs), members: [{ ...member, result }], differing: [] };
+}

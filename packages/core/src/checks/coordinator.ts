@@ -1,0 +1,230 @@
+/**
+ * The leader's part of a check: it appends the check entry, collects the hashes, and appends the result.
+ *
+ * A round lives in the leader's memory and ends with its term. A check entry alone therefore decides nothing, however often it is replayed.
+ */
+
+import type { Calendar, Clock, Platform } from '@quorate/io';
+import { configMembers, isVoter, type MemberId, type Raft } from '@quorate/raft';
+import { encodeCommand, SYSTEM } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import type { HashMessage, PeerMessage } from '@quorate/transport/wire';
+import type { ReplicaOptions } from '../common/options.js';
+import { encodeCheck, encodeCheckResult } from '../members/check-record.js';
+import { unknownOrigin } from '../members/origin.js';
+import type { Peers } from '../members/peers.js';
+import type { StateMachine } from '../state/state-machine.js';
+import { CopyGate } from './copy-gate.js';
+import { assertVerdict } from './invariants.js';
+import { CHECK_INTERVAL_MS, isCheckDue } from './schedule.js';
+import { type Circumstances, judge } from './verdict.js';
+
+/** The member id of the alarm that a check raises. As in etcd, 0 says that the faulty member is unknown. */
+const UNKNOWN_MEMBER = 0;
+/** Maximum number of check entries for one result. A member that restarts or installs a snapshot misses an entry, but not the next. */
+const ATTEMPTS_MAX = 3;
+/** Election timeouts for which a round waits for a member that is not connected. */
+const ABSENT_ELECTIONS = 2;
+
+export interface CoordinatorOwner {
+  readonly raft: Raft;
+  readonly peers: Peers;
+  readonly clock: Clock;
+  readonly calendar: Calendar;
+  readonly platform: Platform;
+  state(): StateMachine;
+  /** Also delivers messages to this member itself. */
+  send(to: MemberId, message: PeerMessage): void;
+  requestTurn(): void;
+}
+
+interface Round {
+  readonly term: number;
+  readonly index: number;
+  readonly attempt: number;
+  readonly dateMs: number;
+  readonly beganTick: number;
+  /** Each member's latest response, and the tick of its arrival. */
+  readonly responses: Map<MemberId, HashMessage & { readonly tick: number }>;
+  askedTick: number;
+  /** The store's revision at `index`, once this member has applied the check entry. */
+  revision?: number;
+  isConcluded?: true;
+}
+
+export class Coordinator {
+  readonly #options: ReplicaOptions;
+  readonly #owner: CoordinatorOwner;
+  readonly #startedMs: number;
+  readonly #gate: CopyGate;
+  #round: Round | undefined;
+  /** Somebody waits for a check whose entry comes after this index. */
+  #wantedAfter = -1;
+  /** True from the start of a snapshot transfer until a check begins that can confirm the copy. */
+  #hasCopied = false;
+  /** True if a differing member awaits its repair, and the cluster has been incomplete since this member last began a check. */
+  #isRepairPostponed = false;
+  #nowTick = 0;
+
+  constructor(options: ReplicaOptions, owner: CoordinatorOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#startedMs = owner.clock.nowMs();
+    this.#gate = new CopyGate(options, { ...owner, want: (afterIndex) => this.want(afterIndex) });
+  }
+
+  mayCopyTo(id: MemberId): boolean {
+    const isAdmitted = this.#gate.admits(id);
+    this.#hasCopied ||= isAdmitted;
+    return isAdmitted;
+  }
+
+  get isBusy(): boolean {
+    return this.#round !== undefined;
+  }
+
+  want(afterIndex: number): void {
+    const { raft } = this.#owner;
+    if (raft.role === 'leader') this.#wantedAfter = Math.max(this.#wantedAfter, Math.min(afterIndex, raft.lastIndex));
+  }
+
+  /** Call this when the check entry at `index` has been applied. */
+  reached(index: number, revision: number): void {
+    if (this.#round?.index === index) this.#round.revision = revision;
+  }
+
+  receive(from: MemberId, message: HashMessage): void {
+    if (this.#round?.index === message.index) this.#round.responses.set(from, { ...message, tick: this.#nowTick });
+  }
+
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    this.#gate.tick(nowTick);
+    const { raft } = this.#owner;
+    const state = this.#owner.state();
+    const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
+    const { check } = state.directory;
+    const lastIndex = check?.index ?? -1;
+    // Followers take note too, because the leader may change before the cluster is complete.
+    const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
+    this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#isComplete);
+    if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
+    if (!isLeader || state.store.clusterVersion < SINCE.memberChecks) return;
+    if (this.#round !== undefined) this.#continue(this.#round, state);
+    else if (!isAlone(state) && (this.#wantedAfter >= Math.max(0, lastIndex) || this.#isDue(state))) this.#begin(1);
+  }
+
+  #isDue({ directory, store }: StateMachine): boolean {
+    const { clock, calendar } = this.#owner;
+    if ((this.#hasCopied || this.#isRepairPostponed) && this.#isComplete) return true;
+    return isCheckDue(directory.check, {
+      intervalMs: this.#options.checkIntervalMs ?? CHECK_INTERVAL_MS,
+      dateMs: calendar.dateMs(),
+      runningMs: clock.nowMs() - this.#startedMs,
+      clusterVersion: store.clusterVersion,
+      isMember: (id) => directory.get(id) !== undefined,
+      isComplete: () => this.#isComplete,
+    });
+  }
+
+  get #isComplete(): boolean {
+    const members = this.#owner.state().directory.list();
+    return members.every(
+      ({ id, promoteWhenCaughtUp }) => this.#isConnected(id) && !promoteWhenCaughtUp && !this.#gate.isNeedy(id),
+    );
+  }
+
+  #isConnected(id: MemberId): boolean {
+    return id === this.#options.memberId || (this.#owner.peers.versionOf(id) ?? 0) >= SINCE.memberChecks;
+  }
+
+  #begin(attempt: number): void {
+    const proposed = this.#owner.raft.propose(encodeCheck());
+    if (!proposed.accepted) return;
+    if (this.#isComplete) {
+      this.#hasCopied = false;
+      this.#isRepairPostponed = false;
+    }
+    this.#round = {
+      term: proposed.term,
+      index: proposed.index,
+      attempt,
+      dateMs: Math.max(0, Math.floor(this.#owner.calendar.dateMs())),
+      beganTick: this.#nowTick,
+      askedTick: this.#nowTick,
+      responses: new Map(),
+    };
+    this.#owner.requestTurn();
+  }
+
+  #continue(round: Round, state: StateMachine): void {
+    const { revision } = round;
+    if (revision === undefined || round.isConcluded === true) return;
+    const members = configMembers(state.config);
+    const awaited = members.filter((id) => this.#awaits(round, id));
+    if (awaited.length > 0) {
+      this.#ask(round, awaited);
+      return;
+    }
+    // The majority must be one of the voters that will apply the result.
+    if (state.config.votersOutgoing.length > 0 || this.#owner.raft.core.pendingConfigIndex > state.appliedIndex) return;
+    const wasMissed = members.some((id) => round.responses.get(id)?.status === 'missed');
+    if (wasMissed && round.attempt < ATTEMPTS_MAX) this.#begin(round.attempt + 1);
+    else this.#conclude(round, revision, state);
+  }
+
+  /** A member may hash for any length of time. A member that is silent, because it is down or lags, has a limit. */
+  #awaits({ responses, beganTick }: Round, id: MemberId): boolean {
+    if (this.#gate.isExcused(id)) return false;
+    const { status = 'hashing', tick = beganTick } = responses.get(id) ?? {};
+    const { electionTicks, requestTimeoutTicks } = this.#options;
+    const patience = ABSENT_ELECTIONS * electionTicks + (this.#isConnected(id) ? requestTimeoutTicks : 0);
+    return status === 'hashing' && this.#nowTick - tick <= patience;
+  }
+
+  #ask(round: Round, members: readonly MemberId[]): void {
+    if (this.#nowTick - round.askedTick < this.#options.electionTicks) return;
+    round.askedTick = this.#nowTick;
+    for (const id of members)
+      if (this.#isConnected(id)) this.#owner.send(id, { kind: 'hash-request', index: round.index });
+  }
+
+  #conclude(round: Round, revision: number, { config, directory, store }: StateMachine): void {
+    const { raft, peers, platform } = this.#owner;
+    const { memberId: self, electionTicks } = this.#options;
+    const witnesses = directory.list().map(({ id, name }) => {
+      const response = round.responses.get(id);
+      const hash = response?.status === 'done' ? response.hash : undefined;
+      const isUp = id === self || peers.hasAcknowledgedAfter(id, Math.max(0, this.#nowTick - electionTicks));
+      // A member of release 0.6.0 reports no origin, and may have got a snapshot at any time.
+      const origin = response?.origin ?? unknownOrigin(round.index);
+      return { id, name, hash, origin, isUp, isVoter: isVoter(config, id) };
+    });
+    const alarms = store.alarms().filter(({ alarm }) => alarm === 'corrupt');
+    const previous = directory.check;
+    const circumstances: Circumstances = {
+      leader: self,
+      previous,
+      isAlarmed: alarms.length > 0,
+      isFilling: directory.list().some(({ promoteWhenCaughtUp }) => promoteWhenCaughtUp),
+    };
+    const { isUndecided, isResolved, ...verdict } = judge(witnesses, circumstances);
+    assertVerdict(verdict, witnesses, circumstances);
+    const isEqual = verdict.result === 'equal';
+    if (alarms.some(({ member }) => member === UNKNOWN_MEMBER) ? isResolved : isUndecided) {
+      const action = isResolved ? 'deactivate' : 'activate';
+      const operation = { kind: 'alarm', action, alarm: 'corrupt', member: UNKNOWN_MEMBER } as const;
+      if (!raft.propose(encodeCommand(platform, { operation, limits: undefined, author: SYSTEM })).accepted) return;
+    }
+    const { index, dateMs } = round;
+    const equalDateMs = isEqual ? dateMs : previous?.equalDateMs;
+    const record = { ...verdict, index, revision, dateMs, equalDateMs, clusterVersion: store.clusterVersion };
+    if (raft.propose(encodeCheckResult(record)).accepted) round.isConcluded = true;
+    this.#owner.requestTurn();
+  }
+}
+
+/** True if there is no other member to compare with. */
+export function isAlone({ directory }: StateMachine): boolean {
+  return directory.list().length < 2;
+}

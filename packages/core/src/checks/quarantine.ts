@@ -1,0 +1,119 @@
+/**
+ * Keeps the state of a member that differs from the majority away from clients, other members and backups [V4].
+ *
+ *     reads and writes   are refused. Checks and alarms pass, because the operator needs them to end the verdict
+ *     watches            get no further event, and the listeners end the streams of remote clients
+ *     snapshots          none begins, and those under way fail
+ *     leadership         is handed over, declined, and sought only after the other voters have had their turns
+ *
+ * The member keeps voting and storing entries, because the quorum may need it. The member that the verdict names as stopped also halts, now
+ * and after every start, until a repair has given it a new id.
+ */
+
+import type { Platform } from '@quorate/io';
+import { type MemberId, type Message, NO_MEMBER } from '@quorate/raft';
+import type { Raft } from '@quorate/raft/internal';
+import { commandIn, type WatchHub } from '@quorate/store';
+import { differs, type Failure, inDoubt } from '../common/failure.js';
+import type { ReplicaOptions } from '../common/options.js';
+import type { StateMachine } from '../state/state-machine.js';
+
+/** Election timeouts for which a stopped leader tries to hand over before it halts. */
+const HAND_OVER_ELECTIONS = 2;
+/** Election timeouts by which the member delays its campaign. It cannot abstain for ever, because it may have the only complete log. */
+const CAMPAIGN_DELAY_ELECTIONS = 4;
+
+export interface QuarantineOwner {
+  readonly raft: Raft;
+  readonly platform: Platform;
+  readonly watches: WatchHub;
+  state(): StateMachine;
+  /** The other active voters that do not differ, the best next leader first. */
+  successors(): readonly MemberId[];
+  failTransfers(): void;
+  faulted(error: unknown): void;
+}
+
+export class Quarantine {
+  /** The reason why this member refuses its clients, if it does. */
+  refusal: Failure | undefined;
+  readonly #options: ReplicaOptions;
+  readonly #owner: QuarantineOwner;
+  readonly #listeners = new Set<() => void>();
+  /** Ticks for which this member has led although it differs. */
+  #leadingTicks = 0;
+
+  constructor(options: ReplicaOptions, owner: QuarantineOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.review();
+  }
+
+  get isOn(): boolean {
+    return this.refusal !== undefined;
+  }
+
+  /** True if the state may be wrong, also where no majority says so. An operator who ends the alarm has not made the members equal. */
+  get isStateSuspect(): boolean {
+    const state = this.#owner.state();
+    return this.isOn || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
+  }
+
+  get reasonToStop(): Failure | undefined {
+    const { memberId, electionTicks } = this.#options;
+    const { check } = this.#owner.state().directory;
+    if (check?.stopped !== memberId) return undefined;
+    if (this.#owner.raft.role === 'leader' && this.#leadingTicks < HAND_OVER_ELECTIONS * electionTicks)
+      return undefined;
+    return differs(`check at index ${check.index}`);
+  }
+
+  /** Call this whenever the verdict may have changed: after a result, a change of members, and a snapshot. */
+  review(): void {
+    const { raft, watches } = this.#owner;
+    const isOn = this.#owner.state().directory.differs(this.#options.memberId);
+    if (isOn === this.isOn) return;
+    this.refusal = isOn ? inDoubt : undefined;
+    raft.core.campaignDelayTicks = isOn ? CAMPAIGN_DELAY_ELECTIONS * this.#options.electionTicks : 0;
+    watches.hold(isOn);
+    if (!isOn) return;
+    this.#owner.failTransfers();
+    const listeners = [...this.#listeners];
+    this.#listeners.clear();
+    for (const listener of listeners) this.#notify(listener);
+  }
+
+  /** Calls the listener once, when the quarantine begins or at once if it is on. Returns a function that removes the listener. */
+  onBegin(listener: () => void): () => void {
+    if (this.isOn) listener();
+    else this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Returns the reason to refuse a client's encoded command, if any. */
+  refusalOf(data: Uint8Array): Failure | undefined {
+    const isPassed = this.refusal === undefined || commandIn(this.#owner.platform, data)?.operation.kind === 'alarm';
+    return isPassed ? undefined : this.refusal;
+  }
+
+  /** A leader of release 0.6.0 offers the leadership to any voter. */
+  ignores({ type }: Message): boolean {
+    return this.refusal !== undefined && type === 'timeout-now';
+  }
+
+  tick(): void {
+    const { raft } = this.#owner;
+    this.#leadingTicks = this.isOn && raft.role === 'leader' ? this.#leadingTicks + 1 : 0;
+    if (this.#leadingTicks === 0 || raft.transferee !== NO_MEMBER) return;
+    const [best] = this.#owner.successors();
+    if (best !== undefined) raft.transferLeadership(best);
+  }
+
+  #notify(listener: () => void): void {
+    try {
+      listener();
+    } catch (error) {
+      this.#owner.faulted(error);
+    }
+  }
+}

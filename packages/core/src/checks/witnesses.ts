@@ -1,0 +1,21 @@
+/** Counts the independent witnesses among members that have the same hash. One fault can explain all states that share a source. */
+import type { MemberId } from '@quorate/raft';
+import type { Origin } from '@quorate/transport/wire';
+import { UNKNOWN_SOURCE } from '../members/origin.js';
+
+export interface StateHolder {
+  readonly id: MemberId;
+  readonly origin: Origin;
+}
+
+/** Copies from before `sinceIndex` count as independent. A state of unknown origin is a witness only if there is no other. */
+export function countWitnesses(holders: readonly StateHolder[], sinceIndex = 0): number {
+  let families: (readonly MemberId[])[] = [];
+  for (const { id, origin } of holders) {
+    const line = origin.copiedIndex < sinceIndex ? [id] : [id, ...origin.sources];
+    if (line.includes(UNKNOWN_SOURCE)) continue;
+    const isRelated = (family: readonly MemberId[]): boolean => family.some((member) => line.includes(member));
+    families = [...families.filter((family) => !isRelated(family)), [...line, ...families.filter(isRelated).flat()]];
+  }
+  return Math.max(families.length, Math.min(1, holders.length));
+}

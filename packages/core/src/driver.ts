@@ -1,0 +1,314 @@
+/**
+ * Drives a replica: delivers its inputs, schedules its ticks and turns, and halts it on an uncaught error. A turn is one iteration of the
+ * replica's main loop.
+ *
+ *   an input (frame, request, completion, tick) -> requestTurn() -> turn(), once for all inputs that have arrived
+ *
+ * Batching. Each turn costs messages and a disk write, so a turn waits until the event loop has read all inputs that have arrived. If
+ * inputs keep arriving, the turn waits for a few more rounds of the event loop. The exception is light load: while at most one request is
+ * in progress, the turn runs at once (docs/internals/decisions/0004-one-request-at-a-time.md).
+ *
+ * Time. The timer only wakes the driver. The driver then reads the clock to count the ticks that are due.
+ * - A slightly late timer loses no ticks.
+ * - An idle member batches its ticks (timing/idle.ts), and runs the overdue ticks before it handles a frame.
+ * - A long pause (a busy loop, a debugger) counts as a single tick. Otherwise the member would time out on peers whose messages it has
+ *   merely not read yet.
+ * - Skipped ticks cannot extend a leader's read lease, because the clock measures that lease (read-index.ts in packages/raft).
+ *
+ * Pauses. While a member was paused, another process may have taken over its data directory and identity. The member therefore runs no turn
+ * and sends nothing until it has confirmed that it still owns the data directory [D2].
+ *
+ * Errors. An uncaught error in a turn or in the handling of an input halts the member, because its state may be inconsistent.
+ */
+
+import {
+  type Channel,
+  type Clock,
+  DiskError,
+  type EventLoop,
+  type Network,
+  type NetworkInput,
+  type Ownership,
+  type PeerAddress,
+  type PeerHandshake,
+  type PeerRefusal,
+  type Timer,
+} from '@quorate/io';
+import type { MemberId } from '@quorate/raft';
+import { WireError } from '@quorate/transport/wire';
+import type { RecoveredState } from './boot/recovery.js';
+import type { Failure } from './common/failure.js';
+import { COMMIT_NOTICE_PAUSE_MS } from './common/limits.js';
+import type { ReplicaOptions } from './common/options.js';
+import type { ReplicaOwner, ReplicaSeams } from './owner.js';
+import { Replica } from './replica.js';
+
+/**
+ * Maximum number of back-to-back iterations of the replica's main loop. The driver then yields to the event loop, so that sockets and
+ * timers are served.
+ */
+const TURNS_AT_ONCE_MAX = 8;
+/** Maximum number of extra event loop iterations for which the replica waits to gather more inputs before processing them. */
+const GATHER_ROUNDS_MAX = 8;
+/**
+ * Maximum milliseconds for which the replica gathers more inputs before processing them. The limit is checked between event loop
+ * iterations.
+ */
+const GATHER_MS_MAX = 1;
+
+export interface DriverSeams extends ReplicaSeams {
+  readonly loop: EventLoop;
+  /** The member's renewable lock on its data directory; undefined if no other process can take over the data directory. */
+  readonly ownership?: Ownership | undefined;
+}
+
+export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
+  /** Called when the member cannot go on. The owner must call stop(), and release the network, the files and the data directory's lock. */
+  halted(reason: HaltReason): void;
+}
+
+/** Wraps an unexpected exception from the replica's own code. `cause` is the original error. */
+export class EscapedError extends Error {
+  constructor(cause: unknown) {
+    super(cause instanceof Error ? cause.message : String(cause), { cause });
+    this.name = 'EscapedError';
+  }
+}
+
+/** Why a member halted: an expected failure (such as its removal), a disk error or an uncaught exception. */
+export type HaltReason = Failure | DiskError | EscapedError;
+
+export class Driver implements NetworkInput {
+  readonly replica: Replica;
+  readonly #owner: DriverOwner;
+  readonly #loop: EventLoop;
+  readonly #clock: Clock;
+  readonly #ownership: Ownership | undefined;
+  readonly #ticker: Timer;
+  readonly #postponed: Timer;
+  readonly #tickMs: number;
+  /** When the next tick is due, in the clock's milliseconds. */
+  #dueMs: number;
+  /**
+   * Number of ticks that an idle member may postpone. Example: with a value of 3, the member skips three ticks and then runs four at once.
+   */
+  #together = 0;
+  #turnRequested = false;
+  #turnsAtOnce = 0;
+  #requestedMs = 0;
+  #gatherRounds = 0;
+  /** True if another input arrived in this event loop iteration after the replica's main loop had been scheduled. */
+  #hasNewInputs = false;
+  #postponedRequested = false;
+  #isOver = false;
+
+  /** Schedules the first iteration of the replica's main loop. */
+  constructor(options: ReplicaOptions, seams: DriverSeams, recovered: RecoveredState, owner: DriverOwner) {
+    this.#owner = owner;
+    this.#loop = seams.loop;
+    this.#clock = seams.clock;
+    this.#ownership = seams.ownership;
+    this.#ticker = this.#loop.timer(this.#wake);
+    this.#postponed = this.#loop.timer(() => this.#sendPostponed());
+    this.#tickMs = options.tickMs;
+    this.replica = new Replica(options, { ...seams, network: this.#guarded(seams.network) }, recovered, {
+      requestTurn: () => this.requestTurn(),
+      requestPostponed: () => this.#requestPostponed(),
+      halted: (reason) => this.#halt(reason),
+      faulted: (error) => owner.faulted(error),
+      turnEnded: (milliseconds) => owner.turnEnded?.(milliseconds),
+      work: owner.work,
+      leaderChanged: (leader) => owner.leaderChanged?.(leader),
+    });
+    this.#dueMs = this.#clock.nowMs() + this.#tickMs;
+    this.#ticker.start(this.#tickMs);
+  }
+
+  /**
+   * True if the load is light and at most one request is pending. In that case batching gains nothing, and a blocking disk write delays no
+   * other request (docs/internals/decisions/0004-one-request-at-a-time.md).
+   */
+  get isCalm(): boolean {
+    const { turns, requests, reads } = this.replica;
+    return turns.isQuiet && requests.pending + reads.pending <= 1;
+  }
+
+  // ---- inputs ----------------------------------------------------------------------------------------------------
+
+  frame(from: MemberId, channel: Channel, frame: Uint8Array): void {
+    // An idle member postpones its ticks, so run any overdue ticks (#wake) before handling the frame. #wake() also restarts the timer, so
+    // calling it for every frame would slow down linearizable reads.
+    if (this.#together > 0 && this.#clock.nowMs() >= this.#dueMs) this.#wake();
+    if (this.#isOver) return;
+    try {
+      this.replica.frame(from, channel, frame);
+    } catch (error) {
+      // A WireError is the sender's fault. Rethrow it, so that the network closes the connection.
+      if (error instanceof WireError) throw error;
+      this.escaped(error);
+    }
+  }
+
+  unreachable(peer: MemberId): void {
+    this.#run(() => this.replica.unreachable(peer));
+  }
+
+  gone(peer: MemberId): void {
+    // An idle member first runs its overdue ticks. It then needs the next ones on time, because it may suspect its leader.
+    if (this.#together > 0) this.#wake();
+    this.#run(() => this.replica.gone(peer));
+    if (this.#together === 0 || this.replica.ticksTogether > 0) return;
+    this.#together = 0;
+    this.#wake();
+  }
+
+  introduced(handshake: PeerHandshake): void {
+    this.#run(() => this.replica.introduced(handshake));
+  }
+
+  /** Updates peer addresses with those learned from other members. */
+  located(peers: readonly PeerAddress[]): void {
+    this.#run(() => this.replica.located(peers));
+  }
+
+  refused(peer: MemberId, reason: PeerRefusal, why?: string): void {
+    this.#run(() => this.replica.refused(peer, reason, why));
+  }
+
+  /** Halts the member after an uncaught error in the replica's work, for example in a disk callback. */
+  escaped(error: unknown): void {
+    this.#halt(error instanceof DiskError ? error : new EscapedError(error));
+  }
+
+  // ---- turns -----------------------------------------------------------------------------------------------------
+
+  /** Schedules one iteration of the replica's main loop (a turn). Further calls before that iteration runs do not schedule another. */
+  requestTurn(): void {
+    this.#hasNewInputs = this.#turnRequested;
+    if (this.#turnRequested || this.#isOver) return;
+    this.#turnRequested = true;
+    // The replica calls this method from its constructor, when `this.replica` is still undefined.
+    const isRunning = (this.replica as Replica | undefined)?.turns.isRunning ?? true;
+    if (this.#turnsAtOnce < TURNS_AT_ONCE_MAX && !isRunning && this.isCalm) {
+      this.#turnsAtOnce += 1;
+      this.#loop.next(this.#turn);
+      return;
+    }
+    this.#turnsAtOnce = 0;
+    this.#gatherRounds = 0;
+    this.#requestedMs = this.#clock.nowMs();
+    this.#loop.soon(this.#gather);
+  }
+
+  readonly #gather = (): void => {
+    const mayWait = this.#hasNewInputs && this.#gatherRounds < GATHER_ROUNDS_MAX;
+    if (mayWait && this.#clock.nowMs() - this.#requestedMs < GATHER_MS_MAX) {
+      this.#hasNewInputs = false;
+      this.#gatherRounds += 1;
+      this.#loop.soon(this.#gather);
+    } else {
+      this.#turn();
+    }
+  };
+
+  readonly #turn = (): void => {
+    if (this.#isOver) return;
+    if (this.#ownership?.isDoubtful === true) {
+      this.#confirm(this.#ownership);
+      return;
+    }
+    this.#turnRequested = false;
+    try {
+      this.replica.turn();
+    } catch (error) {
+      this.escaped(error);
+    }
+  };
+
+  /** Renews the lock on the data directory, then runs the pending iteration of the replica's main loop. */
+  #confirm(ownership: Ownership): void {
+    ownership.confirm((error) => {
+      if (error === undefined) this.#loop.soon(this.#turn);
+      else this.escaped(error);
+    });
+  }
+
+  /** Wraps the network to drop outgoing frames while ownership of the data directory is in doubt. The protocol tolerates lost frames. */
+  #guarded(network: Network): Network {
+    const ownership = this.#ownership;
+    if (ownership === undefined) return network;
+    return {
+      setPeers: (peers) => network.setPeers(peers),
+      send: (to, channel, chunks) => {
+        if (!ownership.isDoubtful) network.send(to, channel, chunks);
+      },
+      flush: () => network.flush(),
+    };
+  }
+
+  #requestPostponed(): void {
+    if (this.#postponedRequested) return;
+    this.#postponedRequested = true;
+    this.#postponed.start(COMMIT_NOTICE_PAUSE_MS);
+  }
+
+  #sendPostponed(): void {
+    this.#postponedRequested = false;
+    this.#run(() => this.replica.sendPostponed());
+  }
+
+  // ---- time ------------------------------------------------------------------------------------------------------
+
+  /** Runs the next tick now. */
+  hurry(): void {
+    this.#dueMs = Math.min(this.#dueMs, this.#clock.nowMs());
+    this.#wake();
+  }
+
+  readonly #wake = (): void => {
+    if (this.#isOver) return;
+    const lateMs = this.#clock.nowMs() - this.#dueMs;
+    if (lateMs >= 0) {
+      const due = 1 + Math.floor(lateMs / this.#tickMs);
+      this.#dueMs += due * this.#tickMs;
+      for (let left = Math.min(due, 1 + this.#together); left > 0; left--) this.#run(() => this.replica.tick());
+      if (this.#isOver) return;
+      this.#together = this.replica.ticksTogether;
+    }
+    this.#ticker.start(Math.max(0, this.#dueMs + this.#together * this.#tickMs - this.#clock.nowMs()));
+  };
+
+  // ---- the end ---------------------------------------------------------------------------------------------------
+
+  /** Stops the replica, whatever its state. Calls `closed` after the last log write. */
+  stop(closed: () => void): void {
+    this.#end();
+    try {
+      this.replica.stop(closed);
+    } catch {
+      // Ignore the exception: it follows from the error that halted the replica, which was already reported.
+      closed();
+    }
+  }
+
+  #run(input: () => void): void {
+    if (this.#isOver) return;
+    try {
+      input();
+    } catch (error) {
+      this.escaped(error);
+    }
+  }
+
+  #halt(reason: HaltReason): void {
+    if (this.#isOver) return;
+    this.#end();
+    this.#owner.halted(reason);
+  }
+
+  #end(): void {
+    this.#isOver = true;
+    this.#ticker.stop();
+    this.#postponed.stop();
+  }
+}

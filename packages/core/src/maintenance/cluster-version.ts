@@ -1,0 +1,123 @@
+/**
+ * Manages the cluster version, which determines the commands that may enter the log while members run different releases.
+ *
+ * Each command begins with the version that it requires. The replicated state records a version that all members support, and refusalOf()
+ * rejects newer commands. The leader raises the cluster version once all members, including learners, support the next version:
+ *
+ *     last old member upgraded -> its handshake reports the version -> the leader proposes it -> applied: newer commands are allowed
+ *
+ * A new cluster does not wait for a member that has never started, because that member has no data to downgrade.
+ *
+ * Members report their versions in the handshake rather than in the log, because a member may be downgraded. The entry that raises the
+ * version is a single byte: the new version. An older release can read the log up to that entry, and stops there [M8].
+ */
+
+import type { Tracer } from '@quorate/io';
+import { configMembers, type MemberId, type Raft } from '@quorate/raft';
+import { type Store } from '@quorate/store';
+import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
+import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
+import { type Failure, failure } from '../common/failure.js';
+import type { ReplicaOptions } from '../common/options.js';
+import { encodeRaise, outgrown, versionOf } from '../state/command-version.js';
+
+/** The versions for whose commands clients have a fallback. A member that restarts during an upgrade must not delay these commands. */
+const WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
+
+export interface ClusterVersionOwner {
+  readonly raft: Pick<Raft, 'config' | 'propose'>;
+  readonly trace: Tracer;
+  store(): Pick<Store, 'clusterVersion'>;
+  /** The highest version that a member supports; undefined if it is not connected. */
+  versionOf(member: MemberId): number | undefined;
+  /** False for a member that was listed or added, but has never run. */
+  hasStarted(member: MemberId): boolean;
+  nameOf(member: MemberId): string;
+}
+
+export type ClusterVersionOptions = Pick<ReplicaOptions, 'clusterVersionMax' | 'memberId' | 'versions'>;
+
+export class ClusterVersion {
+  readonly #self: MemberId;
+  readonly #versions: VersionRange;
+  readonly #versionMax: number;
+  readonly #owner: ClusterVersionOwner;
+  /** The cluster version that this member last proposed, and the term of that proposal. */
+  #proposed = { term: 0, version: 0 };
+
+  constructor(options: ClusterVersionOptions, owner: ClusterVersionOwner) {
+    const { versions = VERSIONS } = options;
+    this.#self = options.memberId;
+    this.#versions = versions;
+    this.#versionMax = options.clusterVersionMax ?? versions.highest;
+    this.#owner = owner;
+  }
+
+  /** Refuses a command that some member may not support. Check every command before it is proposed or forwarded. */
+  refusalOf(data: Uint8Array): Failure | undefined {
+    const needed = versionOf(data);
+    const { clusterVersion } = this.#owner.store();
+    if (needed <= clusterVersion) return undefined;
+    const reason = `this needs cluster version ${needed}, and the cluster is at ${clusterVersion}: ${this.#remedyFor(needed)}`;
+    return failure('configuration-refused', 'rejected', reason);
+  }
+
+  /** True if the command needs a later cluster version, and no member is known to lack that version. */
+  isEarly(data: Uint8Array): boolean {
+    const needed = versionOf(data);
+    const reached = this.#owner.store().clusterVersion;
+    if (needed <= reached || needed > this.#versionMax) return false;
+    if (WITH_FALLBACK.includes(needed) && reached > INITIAL_CLUSTER_VERSION) return false;
+    return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
+  }
+
+  /** True if every member whose release counts is connected. */
+  get knowsAllVersions(): boolean {
+    return this.#others().every((member) => this.#owner.versionOf(member) !== undefined);
+  }
+
+  /** Describes which members prevent upgrading the cluster to version `needed`, and how to fix that. */
+  #remedyFor(needed: number): string {
+    const owner = this.#owner;
+    const others = this.#others().map((member) => ({ name: owner.nameOf(member), version: owner.versionOf(member) }));
+    const older = others.filter(({ version = needed }) => version < needed).map(({ name }) => name);
+    const silent = others.filter(({ version }) => version === undefined).map(({ name }) => name);
+    if (this.#versionMax < needed) older.push('this one');
+    const remedies = [
+      ...(older.length > 0 ? [`upgrade all members first (${older.join(', ')})`] : []),
+      ...(silent.length > 0 ? [`start or remove members that do not respond (${silent.join(', ')})`] : []),
+    ];
+    return remedies.length > 0 ? remedies.join(', and ') : 'all members support it, so try again in a moment';
+  }
+
+  /** Returns a reason to stop if this release does not support the cluster's version. */
+  get reasonToStop(): Failure | undefined {
+    return outgrown(this.#owner.store().clusterVersion, this.#versions);
+  }
+
+  /** Proposes the next version if all members support it. Only the leader may call this, after it has applied an entry of its own term. */
+  raise(term: number): boolean {
+    const { raft, trace } = this.#owner;
+    const from = this.#owner.store().clusterVersion;
+    const to = this.#knownToAll();
+    const isProposed = this.#proposed.term === term && this.#proposed.version >= to;
+    if (to <= from || isProposed || !raft.propose(encodeRaise(to)).accepted) return false;
+    this.#proposed = { term, version: to };
+    trace.event('cluster-version', { from, to });
+    return true;
+  }
+
+  #knownToAll(): number {
+    const versions = this.#others().map((member) => this.#owner.versionOf(member) ?? INITIAL_CLUSTER_VERSION);
+    return Math.min(this.#versionMax, ...versions);
+  }
+
+  /** The other members whose releases count. */
+  #others(): readonly MemberId[] {
+    const owner = this.#owner;
+    const others = configMembers(owner.raft.config).filter((member) => member !== this.#self);
+    return owner.store().clusterVersion === INITIAL_CLUSTER_VERSION
+      ? others.filter((one) => owner.hasStarted(one))
+      : others;
+  }
+}

@@ -1,0 +1,72 @@
+/**
+ * Gives revisions their dates (RevisionDates in the store): the leader puts a date entry into the log before the first write of each second.
+ *
+ * The entry travels in the same batch as the write, so it adds no sync and no message. It comes before the write, so that no write is
+ * committed without its date, however the leader ends. An idle cluster writes none.
+ */
+
+import type { Calendar } from '@quorate/io';
+import type { ProposeResult, Raft } from '@quorate/raft';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import { encodeDate, raisedTo } from '../state/command-version.js';
+
+/** Milliseconds by which the leader's clock may be ahead of another member's. */
+export const AHEAD_MS_MAX = 60_000;
+
+export interface DateEntriesOwner {
+  readonly raft: Raft;
+  readonly calendar: Calendar;
+  store(): Pick<Store, 'clusterVersion' | 'dates'>;
+}
+
+export class DateEntries {
+  readonly #owner: DateEntriesOwner;
+  /** The term in which this member last proposed a write, and the date that it has proposed in that term, in seconds. */
+  #term = 0;
+  #second: number | undefined;
+  #isAllowed = false;
+
+  constructor(owner: DateEntriesOwner) {
+    this.#owner = owner;
+  }
+
+  /** Proposes the date unless the log has it. Returns Raft's refusal, if any: the write must then not be proposed. Leader only. */
+  propose(): ProposeResult | undefined {
+    const { raft, calendar } = this.#owner;
+    if (raft.term !== this.#term) this.#review();
+    if (!this.#isAllowed) return undefined;
+    const second = Math.max(0, Math.floor(calendar.dateMs() / 1000));
+    if (second === this.#second) return undefined;
+    const result = raft.propose(encodeDate(second));
+    if (!result.accepted) return result;
+    this.#second = second;
+    return undefined;
+  }
+
+  /** Compares the dates with this member's clock, because an idle cluster writes no entry that shows a clock's correction. Call it at each tick. */
+  checkClock(): void {
+    const { raft, calendar } = this.#owner;
+    const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : AHEAD_MS_MAX);
+    this.#owner.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
+  }
+
+  /** Call this after proposing a cluster version. Dates begin with the next entry, so that the time before the first write is known. */
+  versionProposed(): void {
+    this.#review();
+    this.propose();
+  }
+
+  /** A version that is in the log but not yet applied counts too. An earlier leader may have written dates after it, which must go on. */
+  #review(): void {
+    const { raft } = this.#owner;
+    const { log } = raft.core;
+    this.#term = raft.term;
+    this.#second = undefined;
+    this.#isAllowed = this.#owner.store().clusterVersion >= SINCE.revisionDates;
+    for (let index = log.lastIndex; !this.#isAllowed && index > log.applied; index--) {
+      const { type, data } = log.entry(index);
+      this.#isAllowed = type === 'normal' && (raisedTo(data) ?? 0) >= SINCE.revisionDates;
+    }
+  }
+}

@@ -1,0 +1,168 @@
+/**
+ * Tells two histories apart that have the same cluster id and member ids [M9].
+ *
+ * Members of a static cluster derive their ids from their list, so that they agree without talking to each other. The ids repeat if a
+ * majority loses its disks and bootstraps again, or if one backup is restored twice. The two logs then have different entries at the same
+ * index and term, which Raft cannot notice.
+ *
+ * Each data directory has a random instance id, whose short form is its mark. Members that know different marks for one member id belong
+ * to different histories, and refuse each other. Two such logs always have a member id in common:
+ *
+ * 1. The first leader's first entry records the marks of the voters that it has met. These include the majority that elected it.
+ * 2. Only the bootstrap entries precede that entry, and they are equal in both logs. Snapshots keep the record, also after removals.
+ * 3. Two majorities of one list share a member. If that member has kept its data directory, the two elections are part of one history.
+ *
+ * A mark is a fact about a data directory, whether or not its entry is ever committed. So two first leaders of one history never disagree,
+ * which two random ids of the log would.
+ *
+ * A restored cluster also has a mark for its backup (BACKUP_ID), which the first leader records too.
+ *
+ * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the record. isForked() compares
+ * the member lists for these cases. A forced cluster also has a mark of its own (FORCED_ID), because the lists show no fork if the old
+ * cluster has replaced the same members that the force has removed.
+ *
+ * The network compares marks before it delivers a frame (transport/src/tcp/network.ts).
+ */
+import type { ConfigState, MemberId, Message } from '@quorate/raft';
+import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '@quorate/transport/wire';
+import { type Directory, encodePublication, markOf, PUBLICATION_TAG } from './directory.js';
+import { type Traced, unappliedPublications } from './peer-view.js';
+
+/** Start of the instance id of a restored data directory. */
+export const RESTORED_PREFIX = 'restored-';
+/** Id under which the backup of a restored cluster has a mark, so that members restored from different backups refuse each other. */
+const BACKUP_ID = 0;
+/** Id under which a member has a mark once it has applied a forced removal. No member draws this id. */
+const FORCED_ID = Number.MAX_SAFE_INTEGER;
+
+/** Builds a restored data directory's instance id from two hexadecimal numbers: a digest that names the backup, and a random one. */
+export function restoredInstance(backup: string, random: string): string {
+  return `${RESTORED_PREFIX}${backup}-${random}`;
+}
+
+interface Self {
+  readonly memberId: MemberId;
+  /** Random id of this member's data directory. */
+  readonly instance?: string | undefined;
+  /** The data directory's id, if the member's id came from a list. */
+  readonly directoryOfGivenId?: string | undefined;
+}
+
+interface Applied {
+  readonly appliedIndex: number;
+  readonly config: ConfigState;
+  readonly directory: Directory;
+}
+
+interface Knowledge {
+  readonly state: Applied;
+  readonly raft: Traced;
+}
+
+export class DirectoryMarks implements HistoryJudge {
+  readonly #self: MemberId;
+  readonly #own: number | undefined;
+  readonly #backup: number | undefined;
+  readonly #knowledge: Knowledge;
+  #marks: readonly DirectoryMark[] = [];
+  #isStale = true;
+
+  constructor({ memberId, instance = '', directoryOfGivenId }: Self, knowledge: Knowledge) {
+    this.#self = memberId;
+    // A member that drew its id at a join needs no mark of its own, and its `join` callback may have registered another instance id.
+    this.#own = markOf(instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId);
+    this.#backup = markOf(/^restored-(\w+)-/.exec(instance)?.[1]);
+    this.#knowledge = knowledge;
+  }
+
+  get marks(): readonly DirectoryMark[] {
+    if (!this.#isStale) return this.#marks;
+    this.#isStale = false;
+    const marks = this.#gather(this.#knowledge.state);
+    if (!areAlike(marks, this.#marks)) this.#marks = marks;
+    return this.#marks;
+  }
+
+  /** Call this when the member list may have changed. */
+  changed(): void {
+    this.#isStale = true;
+  }
+
+  /** Call this with each message that Raft receives. */
+  received(message: Message): void {
+    if (message.type !== 'append') return;
+    for (const { data } of message.entries) if (data[0] === PUBLICATION_TAG) this.#isStale = true;
+  }
+
+  /**
+   * Returns the first entry of this member's term as leader, or undefined if the log needs no record of its first voters. `met` has the
+   * marks that the peers have given for themselves.
+   */
+  firstEntry(met: ReadonlyMap<MemberId, number | undefined>): Uint8Array | undefined {
+    const { state, raft } = this.#knowledge;
+    if (this.#own === undefined || state.directory.firstVoters.length > 0) return undefined;
+    if (unappliedPublications(raft).some(({ firstVoters }) => firstVoters !== undefined)) return undefined;
+    const known = new Map([...met, ...this.marks.map(({ id, mark }) => [id, mark] as const)]);
+    this.changed();
+    const ids = [...(known.has(BACKUP_ID) ? [BACKUP_ID] : []), ...state.config.voters];
+    return encodePublication({ id: 0, firstVoters: ids.map((id) => ({ id, mark: known.get(id) })) });
+  }
+
+  /**
+   * Within one history, one member's applied entries are a prefix of the other's. A peer cannot be both ahead of this member (it lists a
+   * data directory that this member has never listed) and behind it.
+   */
+  isForked(theirs: readonly DirectoryMark[]): boolean {
+    const { directory, appliedIndex } = this.#knowledge.state;
+    const listed = theirs.filter(({ listedAt }) => listedAt !== undefined);
+    const isAhead = listed.some(({ id }) => !directory.isRemoved(id) && (directory.get(id)?.instance ?? '') === '');
+    if (!isAhead) return false;
+    if (directory.isSevered && !theirs.some(({ id }) => id === FORCED_ID)) return true;
+    return listed.some(({ id, listedAt = 0 }) => listedAt <= appliedIndex || directory.isRemoved(id));
+  }
+
+  /** Whether a received snapshot belongs to another history than the entries that this member has stored in the meantime. */
+  contradicts(snapshot: Applied): boolean {
+    const theirs = [...snapshot.directory.firstVoters, ...listedIn(snapshot)];
+    // A snapshot that names another directory for this member makes the member stop (stop-conditions.ts).
+    const others = this.marks.filter(({ id }) => id !== this.#self);
+    return isOtherHistory(others, withMark(new Map(theirs.map((one) => [one.id, one])).values()));
+  }
+
+  /** Unapplied entries count, because the commit index may be stale after a restart. */
+  #gather(state: Applied): readonly DirectoryMark[] {
+    const unapplied = unappliedPublications(this.#knowledge.raft);
+    // A later source replaces a mark but keeps its position. The first voters come early, because a hello has room for only a few marks.
+    const sources = [
+      { id: this.#self, mark: this.#own },
+      { id: BACKUP_ID, mark: this.#backup },
+      { id: FORCED_ID, mark: state.directory.isSevered ? 0 : undefined },
+      ...state.directory.firstVoters,
+      ...unapplied.flatMap(({ firstVoters = [] }) => firstVoters),
+      ...unapplied.map(({ id, instance }) => ({ id, mark: markOf(instance) })).toReversed(),
+      ...listedIn(state),
+    ];
+    const marks = new Map<MemberId, DirectoryMark>();
+    for (const known of withMark(sources)) {
+      if (known.id !== this.#self || known.mark === (this.#own ?? known.mark)) marks.set(known.id, known);
+    }
+    return [...marks.values()];
+  }
+}
+
+type MaybeMark = Omit<DirectoryMark, 'mark'> & { readonly mark?: number | undefined };
+
+function listedIn({ directory, appliedIndex }: Applied): readonly DirectoryMark[] {
+  return withMark(directory.list().map(({ id, instance }) => ({ id, mark: markOf(instance), listedAt: appliedIndex })));
+}
+
+function withMark(marks: Iterable<MaybeMark>): readonly DirectoryMark[] {
+  return [...marks].filter((one): one is DirectoryMark => one.mark !== undefined);
+}
+
+/** Whether the lists differ at most in the index at which their members were listed. */
+function areAlike(one: readonly DirectoryMark[], other: readonly DirectoryMark[]): boolean {
+  const text = (marks: readonly DirectoryMark[]): string =>
+    marks.map(({ id, mark, listedAt }) => `${id} ${mark} ${listedAt === undefined}`).join(',');
+  return text(one) === text(other);
+}

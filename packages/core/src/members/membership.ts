@@ -1,0 +1,340 @@
+/**
+ * What a request to change the membership means, decided at the leader from the directory and the configuration.
+ *
+ * A member's name is its operator's; its id is given once. A data directory says who it is by its instance: the same name with
+ * another instance is a member that lost its data directory. It must not vote as if it still had its log [B35] [B66], so its
+ * old identity is removed and a new one added in the same configuration change.
+ */
+
+import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
+import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
+import { type Failure, failure } from '../common/failure.js';
+import { memberIdText } from '../common/member-id.js';
+import {
+  DIRECTORY_FULL_BYTES,
+  type Directory,
+  type DirectoryMember,
+  encodeMembers,
+  NAME_CHARS_MAX,
+  type Publication,
+} from './directory.js';
+import { dialAddress, orderedPeerUrls, urlsOf } from './peer-urls.js';
+
+export interface AddRequest {
+  readonly name: string;
+  readonly peerAddress: string;
+  readonly clientAddress: string;
+  /** '' if the caller names no data directory. */
+  readonly instance: string;
+  readonly promoteWhenCaughtUp: boolean;
+  /** The member's id before its removal, if it rejoins by itself. */
+  readonly formerId?: MemberId | undefined;
+}
+
+/** A member by its URLs alone, as etcd adds one. */
+export interface AdmitRequest {
+  readonly peerUrls: readonly string[];
+  readonly isLearner: boolean;
+  readonly isStrict?: boolean;
+}
+
+/** What the leader knows of the cluster's health when it decides. */
+export interface ClusterView {
+  readonly self: MemberId;
+  readonly directory: Directory;
+  readonly config: ConfigState;
+  /** It has acknowledged the leader within an election timeout, or itself. */
+  isActive(id: MemberId): boolean;
+  /** Its connection broke, and it has acknowledged nothing since: whatever ran there is gone or cut off. */
+  isUnreachable(id: MemberId): boolean;
+  /** It has acknowledged the leader since the request came, over a connection that holds; or itself. */
+  isUp(id: MemberId): boolean;
+  /** Active, and connected for STABLE_MS, or itself. */
+  isStable(id: MemberId): boolean;
+}
+
+/** With `isStrict`, voters are changed only where enough of them have been connected for so long, as at etcd. */
+export const STABLE_MS = 5_000;
+
+export type AddPlan =
+  | { readonly kind: 'exists'; readonly member: DirectoryMember }
+  | {
+      readonly kind: 'change';
+      readonly change: ConfigChange;
+      readonly member: DirectoryMember;
+      readonly replaces: MemberId | undefined;
+    }
+  | Refused;
+
+/**
+ * `transient`: for the silence of members that may answer yet. With `new-leader` those of whom a new leader has not heard, with `silence`
+ * those who have acknowledged nothing since the request came.
+ */
+interface Refused {
+  readonly kind: 'refused';
+  readonly failure: Failure;
+  readonly transient: Transience;
+}
+
+export type Transience = false | 'new-leader' | 'silence';
+
+/** `newId` is an id that no member has or ever had. */
+export function planAdd(view: ClusterView, { formerId = 0, ...request }: AddRequest, newId: MemberId): AddPlan {
+  const invalid = validate(request) ?? (view.directory.isBarred(formerId) ? barred(request.name) : undefined);
+  if (invalid !== undefined) return { kind: 'refused', failure: invalid, transient: false };
+  const present = view.directory.byName(request.name);
+  if (present !== undefined && isSameFolder(present, request)) return { kind: 'exists', member: present };
+  if (present !== undefined && view.isActive(present.id) && !view.isUnreachable(present.id)) {
+    return refused('member-exists', `${request.name} is a member already and is running from another data directory`);
+  }
+  const neighbour = view.directory.byPeerAddress(request.peerAddress);
+  if (neighbour !== undefined && neighbour.name !== request.name) {
+    return refused('member-exists', `${request.peerAddress} is the address of ${neighbour.name}`);
+  }
+  if (present === undefined && isFull(view)) return DIRECTORY_FULL;
+  const member: DirectoryMember = {
+    id: newId,
+    ...request,
+    peerUrls: urlsOf(request.peerAddress),
+    clientUrls: urlsOf(request.clientAddress),
+  };
+  return planJoining(view, member, present?.id);
+}
+
+/** Adds `member` as a learner, and removes the member that it replaces in the same change. */
+export function planJoining(view: ClusterView, member: DirectoryMember, replaces: MemberId | undefined): AddPlan {
+  const change: ConfigChange = {
+    changes: [
+      ...(replaces === undefined ? [] : [{ type: 'remove' as const, member: replaces }]),
+      { type: 'add-learner', member: member.id },
+    ],
+    transition: 'auto',
+    context: encodeMembers([member]),
+  };
+  const unsafe = replaces === undefined ? undefined : checkQuorum(view, replaces);
+  return unsafe ?? { kind: 'change', change, member, replaces };
+}
+
+function barred(name: string): Failure {
+  const message =
+    `${name} was removed by an operator. A member rejoins by itself only after a removal for absence, or one that allows it ` +
+    '(quorate member remove --rejoin). To add this member again, empty its data directory';
+  return failure('invalid-argument', 'invalid', message);
+}
+
+/**
+ * A member that is added by its URLs, by etcd's rules. At etcd a voter counts for the quorum from the moment that it is added; so as many
+ * must have been started, and be up, that they are a quorum with it even if it never comes. One exception: the second member of a cluster
+ * of one. Here it joins as a learner and votes when it has caught up, so writes never wait for its first start.
+ */
+export function planAdmit(view: ClusterView, request: AdmitRequest, newId: MemberId, learnersMax: number): AddPlan {
+  const peerUrls = orderedPeerUrls(request.peerUrls);
+  const peerAddress = dialAddress(peerUrls?.[0] ?? '');
+  if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(request.peerUrls);
+  const unsafe = checkNewcomer(view, request);
+  // As at etcd, which looks at the members' health first.
+  if (unsafe !== undefined && request.isStrict === true) return unsafe;
+  const neighbour = view.directory.byPeerUrls(peerUrls);
+  if (neighbour !== undefined)
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
+  if (unsafe !== undefined) return unsafe;
+  const learners = view.config.learners.filter((id) => view.directory.get(id)?.promoteWhenCaughtUp !== true).length;
+  if (request.isLearner && learners >= learnersMax) {
+    return refused('too-many-learners', `the cluster has ${learners} learners, at most ${learnersMax} are allowed`);
+  }
+  if (isFull(view)) return DIRECTORY_FULL;
+  const member: DirectoryMember = {
+    id: newId,
+    name: '',
+    peerAddress,
+    clientAddress: '',
+    instance: '',
+    promoteWhenCaughtUp: !request.isLearner,
+    peerUrls,
+    clientUrls: [],
+  };
+  return planJoining(view, member, undefined);
+}
+
+/** Voters, and those who are to vote as soon as they have caught up: etcd's voting members. */
+function votersToBe({ config, directory }: ClusterView): readonly MemberId[] {
+  return [...config.voters, ...config.learners.filter((id) => directory.get(id)?.promoteWhenCaughtUp === true)];
+}
+
+function countStarted(view: ClusterView, ids: readonly MemberId[]): number {
+  return ids.filter((id) => view.directory.get(id)?.name !== '').length;
+}
+
+function checkNewcomer(view: ClusterView, { isLearner, isStrict = false }: AdmitRequest): Refused | undefined {
+  const voters = votersToBe(view);
+  if (voters.length === 1 || (isLearner && !isStrict)) return undefined;
+  const quorum = majorityOf(voters.length + 1);
+  const started = countStarted(view, voters);
+  if (!isLearner && started < quorum) {
+    return refused('not-enough-started', `${started} voters have been started; with another one ${quorum} are needed`);
+  }
+  const isThere = (id: MemberId): boolean =>
+    isStrict ? view.isStable(id) : view.isActive(id) && !view.isUnreachable(id);
+  const up = voters.filter(isThere).length;
+  if (up >= quorum) return undefined;
+  const since = isStrict ? ` and have been connected for ${STABLE_MS / 1000} s` : '';
+  const refusal = refused('unhealthy', `${up} voters are up${since}; with another one ${quorum} are needed`);
+  return { ...refusal, transient: isStrict ? false : 'new-leader' };
+}
+
+export type UpdatePlan = { readonly kind: 'update'; readonly publication: Publication } | Refused;
+
+/** Other peer URLs for a member. */
+export function planUpdate(view: ClusterView, id: MemberId, urls: readonly string[]): UpdatePlan {
+  const peerUrls = orderedPeerUrls(urls);
+  const peerAddress = dialAddress(peerUrls?.[0] ?? '');
+  if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(urls);
+  const member = view.directory.get(id);
+  if (member === undefined) return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  if (JSON.stringify(peerUrls).length > JSON.stringify(member.peerUrls).length && isFull(view)) return DIRECTORY_FULL;
+  const neighbour = view.directory.byPeerUrls(peerUrls, id);
+  if (neighbour !== undefined)
+    return refused('member-exists', `${peerUrls.join(',')}: member ${memberIdText(neighbour.id)} is there`);
+  return { kind: 'update', publication: { id, peerAddress, peerUrls } };
+}
+
+const DIRECTORY_FULL = refused(
+  'configuration-refused',
+  `the names and addresses of the members take more than ${DIRECTORY_FULL_BYTES} bytes; remove members first`,
+);
+
+/** Removed ids do not count, because nothing can free their space. */
+function isFull({ directory }: ClusterView): boolean {
+  return encodeMembers(directory.list()).length > DIRECTORY_FULL_BYTES;
+}
+
+function invalidUrls(urls: readonly string[]): Refused {
+  const message = `"${urls.join(',')}" are not valid peer URLs: http://host:port is expected, each once`;
+  return { kind: 'refused', failure: failure('invalid-argument', 'invalid', message), transient: false };
+}
+
+export type ChangePlan =
+  | { readonly kind: 'done' }
+  | { readonly kind: 'change'; readonly change: ConfigChange; readonly event: 'member-promoted' | 'member-removed' }
+  /** The leader is to be removed: it hands leadership over first, and the next leader removes it. */
+  | { readonly kind: 'hand-over' }
+  | Refused;
+
+export function planPromote(
+  view: ClusterView,
+  id: MemberId,
+  /** The learner's log against the leader's. */
+  progress: { readonly match: number; readonly lastIndex: number } | undefined,
+  /** A voter is refused too. */
+  learnerOnly = false,
+): ChangePlan {
+  if (view.directory.get(id) === undefined)
+    return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  if (isVoter(view.config, id) && !learnerOnly) return { kind: 'done' };
+  const isToVote = learnerOnly && votersToBe(view).includes(id);
+  if (isToVote || !isLearner(view.config, id))
+    return refused('not-a-learner', `member ${memberIdText(id)} is not a learner`);
+  if (progress === undefined || !view.isActive(id) || view.isUnreachable(id) || !isCaughtUp(progress)) {
+    return {
+      ...refused('member-not-caught-up', `member ${memberIdText(id)} has not caught up with the leader's log`),
+      transient: 'new-leader',
+    };
+  }
+  return { kind: 'change', change: singleChange('add-voter', id), event: 'member-promoted' };
+}
+
+/** etcd's rule [E34]: a learner that has nine tenths of the leader's log may vote. */
+function isCaughtUp(progress: { readonly match: number; readonly lastIndex: number }): boolean {
+  return progress.match >= progress.lastIndex * 0.9;
+}
+
+/** `isStrict`: by etcd's rules, and in its words. `context` is the result of removalContext(). */
+export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
+  if (view.directory.get(id) === undefined)
+    return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  if (isVoter(view.config, id)) {
+    const unsafe = isStrict ? checkRemoval(view, id) : checkQuorum(view, id);
+    if (unsafe !== undefined) return unsafe;
+  }
+  if (id === view.self) return { kind: 'hand-over' };
+  return { kind: 'change', change: singleChange('remove', id, context), event: 'member-removed' };
+}
+
+/** Without this voter a majority of the others must be up, or the cluster would stand still [M3]. */
+function checkQuorum(view: ClusterView, removed: MemberId): Refused | undefined {
+  const voters = view.config.voters.filter((id) => id !== removed);
+  if (voters.length === 0) return refused('configuration-refused', 'the last voter cannot be removed');
+  const up = voters.filter((id) => view.isUp(id)).length;
+  const quorum = majorityOf(voters.length);
+  if (up >= quorum) return undefined;
+  const message = `only ${up} of the ${voters.length} voters that would remain are up; ${quorum} are needed`;
+  return { ...refused('configuration-refused', message), transient: 'silence' };
+}
+
+function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined {
+  const others = votersToBe(view).filter((id) => id !== removed);
+  const quorum = majorityOf(others.length);
+  const started = countStarted(view, others);
+  if (started < quorum) {
+    const message = `${started} of the ${others.length} voters that would remain have been started; ${quorum} are needed`;
+    return refused('not-enough-started', message);
+  }
+  // One that is down is no part of the quorum that there is.
+  const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
+  const stable = votersToBe(view).filter((id) => view.isStable(id)).length;
+  if (!isDown && stable - 1 < quorum) {
+    const message = `${stable} voters have been connected for ${STABLE_MS / 1000} s`;
+    return refused('unhealthy', `${message}; without one of them ${quorum} are needed`);
+  }
+  const unsafe = checkQuorum(view, removed);
+  return unsafe && { ...unsafe, failure: failure('unhealthy', 'rejected', unsafe.failure.message) };
+}
+
+function singleChange(
+  type: 'add-voter' | 'remove',
+  member: MemberId,
+  context: Uint8Array = new Uint8Array(0),
+): ConfigChange {
+  return { changes: [{ type, member }], transition: 'auto', context };
+}
+
+function isSameFolder(present: DirectoryMember, request: AddRequest): boolean {
+  if (request.instance === '') return present.peerAddress === request.peerAddress;
+  return present.instance === request.instance;
+}
+
+const CHARS_MAX = [
+  ['name', NAME_CHARS_MAX],
+  ['peerAddress', ADDRESS_CHARS_MAX],
+  ['clientAddress', ADDRESS_CHARS_MAX],
+  ['instance', ADDRESS_CHARS_MAX],
+] as const;
+
+/** Describes the first field that exceeds its limit, if any. */
+export function overlongField(request: Partial<AddRequest>): string | undefined {
+  for (const [field, charsMax] of CHARS_MAX) {
+    const { length } = request[field] ?? '';
+    if (length > charsMax) return `${field} has ${length} characters; allowed: ${charsMax}`;
+  }
+  return undefined;
+}
+
+function validate(request: AddRequest): Failure | undefined {
+  if (request.name === '') return failure('invalid-argument', 'invalid', 'a member needs a name');
+  const overlong = overlongField(request);
+  if (overlong !== undefined) return failure('invalid-argument', 'invalid', overlong);
+  // They would break out of a line of the log, or colour a terminal.
+  if (/\p{Cc}/u.test(request.name)) {
+    return failure('invalid-argument', 'invalid', "a member's name must not contain control characters");
+  }
+  const { peerAddress, clientAddress } = request;
+  // One without a client address tells it when it comes.
+  const addresses = [peerAddress, ...(clientAddress === '' ? [] : [clientAddress])];
+  const wrong = addresses.find((address) => !/^.+:\d{1,5}$/.test(address));
+  if (wrong === undefined) return undefined;
+  return failure('invalid-argument', 'invalid', `"${wrong}" is not an address: host:port is expected`);
+}
+
+function refused(code: Failure['code'], message: string): Refused {
+  return { kind: 'refused', failure: failure(code, 'rejected', message), transient: false };
+}

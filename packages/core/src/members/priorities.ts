@@ -1,0 +1,215 @@
+/**
+ * Moves the leadership to the voter with the highest election priority, once that is unlikely to cost availability.
+ *
+ *     leader --priority-request, each round--> voters with a higher priority
+ *     leader <--priority, applied index------- those voters, and now and then each voter whose priority is not the default
+ *
+ * A cluster in which all members have the default priority thus sends no messages. Priorities are not in the log, because a restart may
+ * change them, and only the leader needs them.
+ *
+ * A voter is steady if it has responded in each of the last rounds, was willing to lead, and lagged by less than a round. The leader hands
+ * over at the next such response. The required number of rounds doubles each time that the voter loses the leadership or fails to take it,
+ * so a voter that crashes again and again gets the leadership ever more rarely.
+ *
+ * Priorities never affect a vote. The election of a member with a low priority is only delayed (timing/election-delay.ts).
+ */
+
+import type { Tracer } from '@quorate/io';
+import { type MemberId, NO_MEMBER } from '@quorate/raft';
+import type { Raft } from '@quorate/raft/internal';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import type { PriorityMessage } from '@quorate/transport/wire';
+import { CAUGHT_UP_ENTRIES, PRIORITY_DEFAULT } from '../common/limits.js';
+import type { ReplicaOptions } from '../common/options.js';
+
+/** Election timeouts for which a voter must be steady, before any doubling. */
+const STEADY_ELECTIONS = 20;
+const DOUBLINGS_MAX = 6;
+/** A voter's setbacks are forgotten after this many milliseconds without a new one. */
+const FORGET_MS = 3_600_000;
+/** Milliseconds for which a member declines the leadership after an operator has moved the leadership away from it. */
+const REST_MS = 600_000;
+/** Rounds between two announcements of a follower. */
+const ANNOUNCE_ROUNDS = 4;
+/** Rounds after which a silent voter has the default priority again. It may have restarted with the default, and then announces nothing. */
+const EXPIRY_ROUNDS = 4 * ANNOUNCE_ROUNDS;
+
+export type PriorityOptions = Pick<
+  ReplicaOptions,
+  'electionTicks' | 'heartbeatTicks' | 'memberId' | 'priority' | 'tickMs'
+>;
+
+export interface PrioritiesOwner {
+  readonly raft: Raft;
+  readonly trace: Tracer;
+  state(): { readonly appliedIndex: number; readonly store: Pick<Store, 'clusterVersion'> };
+  isStopping(): boolean;
+  /** Whether a check has found the member to differ from the majority. */
+  differs(member: MemberId): boolean;
+  send(to: MemberId, message: PriorityMessage): void;
+}
+
+/** The leader's knowledge of another voter. */
+interface Standing {
+  readonly priority: number;
+  /** The round of the voter's latest message. */
+  readonly round: number;
+  /** The first round of the voter's unbroken series of good responses, or Infinity if the latest was not good. */
+  readonly sinceRound: number;
+}
+
+export class Priorities {
+  readonly #options: PriorityOptions;
+  readonly #owner: PrioritiesOwner;
+  readonly #roundTicks: number;
+  #nowTick = 0;
+  readonly #standings = new Map<MemberId, Standing>();
+  /** The commit index at the start of the previous round, and of this one. */
+  #commits: readonly [number, number] = [0, 0];
+  /** How often each member has lost the leadership or failed to take it. Followers count too, because any of them may lead next. */
+  readonly #setbacks = new Map<MemberId, { readonly count: number; readonly tick: number }>();
+  /** The latest leader, or the voter that this member is handing over to. */
+  #holder: MemberId = NO_MEMBER;
+  /** The tick until which this member declines the leadership. */
+  #restUntilTick: number;
+
+  constructor(options: PriorityOptions, owner: PrioritiesOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    // A transfer must end within an election timeout, so the target may lag by only half of that. A follower can take a heartbeat interval
+    // to learn of a commit.
+    this.#roundTicks = Math.max(Math.ceil(options.electionTicks / 2), 2 * options.heartbeatTicks);
+    // A restart can fit between two rounds. The leader must notice it, so the first responses decline.
+    this.#restUntilTick = 2 * this.#roundTicks;
+  }
+
+  tick(nowTick: number): void {
+    this.#nowTick = nowTick;
+    if (nowTick % this.#roundTicks !== 0) return;
+    const { raft, trace } = this.#owner;
+    const { priority } = this.#options;
+    const isDefault = priority === PRIORITY_DEFAULT;
+    const { clusterVersion } = this.#owner.state().store;
+    if (clusterVersion < SINCE.priorities) {
+      if (!isDefault && this.#round === this.#steadyRounds) trace.event('priority-waits', { priority, clusterVersion });
+    } else if (raft.role === 'leader') {
+      this.#beginRound();
+    } else if (!isDefault && raft.leader !== NO_MEMBER && this.#round % ANNOUNCE_ROUNDS === 0) {
+      this.#report(raft.leader);
+    }
+  }
+
+  leaderChanged(leader: MemberId): void {
+    this.#standings.clear();
+    if (leader === NO_MEMBER) return;
+    this.#passTo(leader);
+    if (leader === this.#options.memberId) this.#restUntilTick = 0;
+    else if (this.#options.priority !== PRIORITY_DEFAULT) this.#report(leader);
+  }
+
+  receive(from: MemberId, message: PriorityMessage): void {
+    if (message.kind === 'priority-request') {
+      this.#report(from);
+      return;
+    }
+    if (this.#owner.raft.role !== 'leader') return;
+    const { priority, isWilling, index } = message;
+    const round = this.#round;
+    const before = this.#standings.get(from);
+    const isGood = isWilling && index >= this.#commits[0];
+    const earlier = before !== undefined && before.round >= round - 1 ? before.sinceRound : round;
+    this.#standings.set(from, { priority, round, sinceRound: isGood ? Math.min(earlier, round) : Infinity });
+    // Writes wait during a transfer. So it begins only just after the target has said that it is running and not about to stop.
+    if (priority > this.#options.priority && from === this.#preferred()) this.#handOver(from);
+  }
+
+  /** Keeps this member from claiming the leadership back after an operator has moved it away. */
+  rest(): void {
+    this.#restUntilTick = this.#nowTick + REST_MS / this.#options.tickMs;
+  }
+
+  /** The other active voters that do not differ, best first: those that have caught up, then by priority, then by the length of the log. */
+  successors(): readonly MemberId[] {
+    const { progress, commit, config } = this.#owner.raft.status();
+    const rankOf = ({ member, match }: { member: MemberId; match: number }): number =>
+      match > 0 && match + CAUGHT_UP_ENTRIES >= commit ? this.#priorityOf(member) : -1;
+    return progress
+      .filter(({ member, isActive }) => isActive && member !== this.#options.memberId && config.voters.includes(member))
+      .filter(({ member }) => !this.#owner.differs(member))
+      .toSorted((one, other) => rankOf(other) - rankOf(one) || other.match - one.match)
+      .map(({ member }) => member);
+  }
+
+  get #round(): number {
+    return Math.floor(this.#nowTick / this.#roundTicks);
+  }
+
+  get #steadyRounds(): number {
+    return Math.ceil((STEADY_ELECTIONS * this.#options.electionTicks) / this.#roundTicks);
+  }
+
+  #beginRound(): void {
+    const { raft } = this.#owner;
+    const { memberId: self, priority } = this.#options;
+    this.#commits = [this.#commits[1], raft.commit];
+    if (raft.transferee === NO_MEMBER) this.#passTo(self);
+    for (const voter of raft.config.voters) {
+      if (voter !== self && this.#priorityOf(voter) > priority) this.#owner.send(voter, { kind: 'priority-request' });
+    }
+  }
+
+  #report(to: MemberId): void {
+    const { raft } = this.#owner;
+    const { appliedIndex, store } = this.#owner.state();
+    if (store.clusterVersion < SINCE.priorities) return;
+    const isWilling = !this.#owner.isStopping() && !raft.core.diskHangs && this.#nowTick >= this.#restUntilTick;
+    const index = Math.min(appliedIndex, raft.persistedIndex);
+    this.#owner.send(to, { kind: 'priority', priority: this.#options.priority, isWilling, index });
+  }
+
+  #priorityOf(member: MemberId): number {
+    const standing = this.#standings.get(member);
+    return standing === undefined || standing.round < this.#round - EXPIRY_ROUNDS
+      ? PRIORITY_DEFAULT
+      : standing.priority;
+  }
+
+  /** The steady voter with the highest priority. */
+  #preferred(): MemberId | undefined {
+    return this.#owner.raft.config.voters
+      .filter((voter) => this.#isSteady(voter))
+      .toSorted((one, other) => this.#priorityOf(other) - this.#priorityOf(one))[0];
+  }
+
+  #isSteady(voter: MemberId): boolean {
+    const standing = this.#standings.get(voter);
+    if (standing === undefined || standing.round < this.#round - 1) return false;
+    // The first setback is free, because every restart of a leader is one.
+    const doublings = Math.min(DOUBLINGS_MAX, Math.max(0, this.#setbacksOf(voter) - 1));
+    return this.#round - standing.sinceRound >= this.#steadyRounds * 2 ** doublings;
+  }
+
+  #handOver(to: MemberId): void {
+    const { raft, trace } = this.#owner;
+    const isBusy = raft.transferee !== NO_MEMBER || this.#holder !== raft.id || this.#owner.isStopping();
+    if (isBusy || !raft.transferLeadership(to)) return;
+    this.#holder = to;
+    trace.event('priority-handover', { to, priority: this.#priorityOf(to), ownPriority: this.#options.priority });
+  }
+
+  /** Records that `leader` leads. That is a setback for the previous holder, who must then be steady anew. */
+  #passTo(leader: MemberId): void {
+    const holder = this.#holder;
+    this.#holder = leader;
+    if (holder === leader || holder === NO_MEMBER) return;
+    this.#setbacks.set(holder, { count: this.#setbacksOf(holder) + 1, tick: this.#nowTick });
+    const standing = this.#standings.get(holder);
+    if (standing !== undefined) this.#standings.set(holder, { ...standing, sinceRound: Infinity });
+  }
+
+  #setbacksOf(member: MemberId): number {
+    const { count = 0, tick = 0 } = this.#setbacks.get(member) ?? {};
+    return (this.#nowTick - tick) * this.#options.tickMs < FORGET_MS ? count : 0;
+  }
+}

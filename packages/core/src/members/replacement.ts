@@ -1,0 +1,62 @@
+/**
+ * Decides, at the leader, whether a member that cannot trust its data gets a new identity. The member has lost its votes and its log, so
+ * one configuration change removes its id and adds a learner with its name and addresses [B35] [B66].
+ *
+ * The other members must commit that change by themselves, which proves that they are a healthy majority.
+ */
+import { isVoter, type MemberId } from '@quorate/raft';
+import { type Store } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import type { ReplaceRequest } from '@quorate/transport/wire';
+import { type Failure, failure } from '../common/failure.js';
+import { memberIdText } from '../common/member-id.js';
+import { type AddPlan, type ClusterView, planJoining } from './membership.js';
+
+/** The refusal of a cluster that may have members which do not know the request. */
+export function tooOldToReplace(clusterVersion: number): Failure | undefined {
+  if (clusterVersion >= SINCE.repair) return undefined;
+  const message = `a repair needs cluster version ${SINCE.repair}, and the cluster is at ${clusterVersion}`;
+  return failure('invalid-argument', 'invalid', message);
+}
+
+/** `newId` is an id that no member has or ever had. */
+export function planReplace(
+  view: ClusterView,
+  store: Pick<Store, 'alarms'>,
+  { id, instance }: ReplaceRequest,
+  newId: MemberId,
+): AddPlan {
+  const { directory, config } = view;
+  if (!/^[\da-f]{32}$/.test(instance)) return refused('invalid-argument', 'an instance id has 32 hexadecimal digits');
+  const present = directory.get(id);
+  if (present === undefined) {
+    const granted = directory.list().find((member) => member.instance === instance);
+    // A voter has run under the granted id, so the request comes from an older copy of its directory, without its votes and its log.
+    if (granted !== undefined && !isVoter(config, granted.id)) return { kind: 'exists', member: granted };
+    if (directory.isRemoved(id)) return refused('removed', 'this member was removed from the cluster');
+    return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
+  }
+  if (view.isActive(id) && !view.isUnreachable(id)) {
+    return refused('member-exists', `${present.name} is running from another data directory`);
+  }
+  if (store.alarms().some(({ alarm }) => alarm === 'corrupt')) {
+    return refused('unhealthy', 'the alarm CORRUPT is on, so the state of the other members is in doubt too');
+  }
+  // A learner without an instance id has never started, and may never do so.
+  const returning = config.learners
+    .map((learner) => directory.get(learner))
+    .find((member) => member?.id !== id && member?.promoteWhenCaughtUp === true && member.instance !== '');
+  if (returning !== undefined) {
+    return refused('busy', `members are repaired one at a time, and ${returning.name} has not caught up yet`);
+  }
+  // The change would stay in the leader's log, and remove the member if it ever returned with its old files.
+  if (isVoter(config, id) && config.voters.length === 2) {
+    return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
+  }
+  const promoteWhenCaughtUp = isVoter(config, id) || present.promoteWhenCaughtUp;
+  return planJoining(view, { ...present, id: newId, instance, promoteWhenCaughtUp }, id);
+}
+
+function refused(code: Failure['code'], message: string): AddPlan {
+  return { kind: 'refused', failure: failure(code, 'rejected', message), transient: false };
+}

@@ -1,0 +1,88 @@
+/**
+ * Encodes and sends a member's messages.
+ *
+ * Two kinds of message are delayed briefly, because they usually become redundant:
+ * - An append that carries only a commit index (timing/commit-notices.ts).
+ * - A heartbeat that confirms a read, if the other followers will probably form a quorum without it (timing/spare-heartbeats.ts).
+ */
+import type { AppendMessage, HeartbeatMessage, MemberId, Message, Ready } from '@quorate/raft';
+import { PeerEncoder, type PeerMessage } from '@quorate/transport/wire';
+import type { ReplicaSeams } from './owner.js';
+import { channelOf } from './requests/channels.js';
+import { CommitNotices } from './timing/commit-notices.js';
+import { type HeartbeatRounds, SpareHeartbeats } from './timing/spare-heartbeats.js';
+import type { TurnMeter } from './turn-meter.js';
+
+export interface OutboxOwner extends Pick<ReplicaSeams, 'network' | 'platform'> {
+  readonly rounds: HeartbeatRounds;
+  readonly turns: TurnMeter;
+  readonly isEncrypted: boolean;
+  sendSnapshot(message: Extract<Message, { readonly type: 'install-snapshot' }>): void;
+  /** Schedules a delayed call to sendPostponed(). */
+  requestPostponed(): void;
+}
+
+export class Outbox {
+  readonly notices: CommitNotices;
+  readonly spares: SpareHeartbeats;
+  readonly #owner: OutboxOwner;
+  readonly #encoder: PeerEncoder;
+
+  constructor(owner: OutboxOwner) {
+    this.#owner = owner;
+    this.#encoder = new PeerEncoder(owner.platform);
+    const send = (message: AppendMessage | HeartbeatMessage): void =>
+      this.sendPeer(message.to, { kind: 'raft', message });
+    this.notices = new CommitNotices(send);
+    this.spares = new SpareHeartbeats(owner.rounds, send);
+  }
+
+  /**
+   * Handles the messages in a batch of Raft's output (a Ready): sends each one now or postpones it. Messages that must wait for the log
+   * write are not handled here.
+   */
+  sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
+    if (messages.length === 0) return;
+    // Tell followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
+    // until all members have seen the previous one.
+    const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
+    const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
+    let sent = 0;
+    for (const message of messages) {
+      if (mayWait && message.type === 'append' && message.entries.length === 0) this.notices.postpone(message);
+      else if (message.type !== 'heartbeat' || !this.spares.postpone(message, nowTick, asksAll)) {
+        this.send(message);
+        sent += 1;
+      }
+    }
+    // Send the queued frames now, so that peers can work while this member writes its log or answers clients.
+    if (sent > 0) this.#owner.network.flush();
+    if (sent < messages.length) this.#owner.requestPostponed();
+  }
+
+  sendPostponed(): void {
+    const hasSpares = this.spares.sendOld();
+    if (this.notices.sendOld() || hasSpares) this.#owner.requestPostponed();
+  }
+
+  leadershipLost(): void {
+    this.notices.sendAll();
+    this.spares.reset();
+  }
+
+  send(message: Message): void {
+    const { type, to } = message;
+    if (type === 'append' || type === 'install-snapshot') this.notices.supersede(to);
+    else if (type === 'read-index-response') this.notices.sendTo(to);
+    if (message.type === 'install-snapshot') this.#owner.sendSnapshot(message);
+    else this.sendPeer(to, { kind: 'raft', message });
+  }
+
+  sendPeer(to: MemberId, message: PeerMessage): void {
+    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot answer its
+    // client until it has learned the commit index and applied the entry.
+    if (message.kind === 'forward-reply') this.notices.sendTo(to);
+    this.#owner.turns.messagesSent += 1;
+    this.#owner.network.send(to, channelOf(message), this.#encoder.encode(message));
+  }
+}

@@ -1,0 +1,89 @@
+/**
+ * Writes each batch of Raft output (a Ready) to the log, and sends the batch's messages once the write is durable.
+ *
+ *     write(ready) --> wal: one write and one sync --> send messagesAfterPersist, call raft.persisted
+ *
+ * A Ready with nothing to write still waits for earlier writes, because its messages may depend on that data being durable.
+ */
+
+import type { DiskError } from '@quorate/io';
+import type { Message, Raft, Ready } from '@quorate/raft';
+import type { Wal } from '@quorate/wal';
+
+export interface PersistenceOwner {
+  readonly raft: Raft;
+  readonly wal: Wal;
+  send(message: Message): void;
+  /** True once the member has halted and must send no more messages. */
+  hasHalted(): boolean;
+  /** Called after a log write has completed and the messages that waited for the write have been sent. */
+  written(): void;
+  failed(error: DiskError): void;
+}
+
+/** A Ready that is being written, or that waits for an earlier write. */
+interface Unpersisted {
+  readonly id: number;
+  readonly messages: readonly Message[];
+  durable: boolean;
+}
+
+export class Persistence {
+  readonly #owner: PersistenceOwner;
+  #unpersisted: Unpersisted[] = [];
+  /**
+   * A new commit index that is saved with the next log write. It needs no write of its own, because Raft did not require a sync for it
+   * (Ready.mustSync was false).
+   */
+  #lazyHardState: Ready['hardState'];
+
+  constructor(owner: PersistenceOwner) {
+    this.#owner = owner;
+  }
+
+  /**
+   * Writes a batch of Raft's output (a Ready) to the log. Once the write is on disk, calls `durable` and then sends the messages that
+   * waited for the write. If the batch needs no write, `durable` is not called.
+   */
+  write(ready: Ready, durable: () => void): void {
+    const { wal } = this.#owner;
+    const unpersisted: Unpersisted = { id: ready.id, messages: ready.messagesAfterPersist, durable: true };
+    this.#unpersisted.push(unpersisted);
+    if (!ready.mustSync && ready.entries.length === 0 && ready.snapshot === undefined) {
+      this.#lazyHardState = ready.hardState ?? this.#lazyHardState;
+      this.#finish();
+      return;
+    }
+    unpersisted.durable = false;
+    const hardState = ready.hardState ?? this.#lazyHardState;
+    this.#lazyHardState = undefined;
+    const reset = ready.snapshot && { index: ready.snapshot.index, term: ready.snapshot.term };
+    wal.append({ hardState, entries: ready.entries, reset, mustSync: true }, (error) => {
+      if (this.#owner.hasHalted()) return;
+      if (error !== undefined) {
+        this.#owner.failed(error);
+        return;
+      }
+      unpersisted.durable = true;
+      durable();
+      this.#finish();
+      this.#owner.written();
+    });
+  }
+
+  /** Persists the commit index at shutdown. */
+  end(): void {
+    if (this.#lazyHardState === undefined) return;
+    const batch = { hardState: this.#lazyHardState, entries: [], reset: undefined, mustSync: false };
+    this.#owner.wal.append(batch, () => {});
+  }
+
+  #finish(): void {
+    while (this.#unpersisted[0]?.durable === true) {
+      const [first] = this.#unpersisted;
+      this.#unpersisted.shift();
+      for (const message of first.messages) this.#owner.send(message);
+      this.#owner.raft.persisted(first.id);
+    }
+  }
+}

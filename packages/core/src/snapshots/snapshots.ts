@@ -1,0 +1,380 @@
+/**
+ * Manages a member's snapshots: takes local ones, sends them to lagging followers, and receives them from the leader. Only the newest
+ * snapshot file is kept.
+ */
+
+import { assert } from '@quorate/common/assert';
+import type { Clock, Disk, DiskError, Platform, Random, Tracer } from '@quorate/io';
+import type { InstallSnapshotMessage, MemberId, Message, Raft } from '@quorate/raft';
+import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '@quorate/transport/wire';
+import type { SnapshotFile, Wal } from '@quorate/wal';
+import { REPLICA_LIMITS } from '../common/limits.js';
+import type { ReplicaOptions } from '../common/options.js';
+import type { LogWindow } from '../maintenance/log-window.js';
+import type { StateMachine } from '../state/state-machine.js';
+import type { WorkListener } from '../state/work-meter.js';
+import { contradiction } from './contradiction.js';
+import { freeFormerName, recoverFormerStates, saveFormerState } from './former-state.js';
+import { type ArrivedSnapshot, SnapshotReceiver } from './snapshot-receiver.js';
+import { SnapshotSender } from './snapshot-sender.js';
+import { SnapshotTaker } from './snapshot-taker.js';
+
+/** A transfer fails if it gets no response for this many election timeouts, and the follower ignores heartbeats too. */
+const GIVE_UP_ELECTIONS = 20;
+/** Upper bound of the random initial transfer id. Leaves room to count upwards without reaching 2^53. */
+const TRANSFER_ID_BOUND = 2 ** 52;
+/**
+ * Staggers the voters' snapshot thresholds, so that they do not take snapshots at the same time. Example: if this constant is 8, the first
+ * voter uses 8/8 of the base threshold, the second 9/8, and the third 10/8.
+ */
+const SNAPSHOT_STAGGER = 8;
+
+export interface SnapshotsOwner {
+  readonly disk: Disk;
+  readonly platform: Platform;
+  readonly trace: Tracer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly raft: Raft;
+  readonly wal: Wal;
+  readonly window: LogWindow;
+  readonly state: () => StateMachine;
+  /** Whether a received state belongs to another history than this member's log [M9]. */
+  readonly isOtherHistory: (state: StateMachine) => boolean;
+  /** Whether this member may begin to send its state to `to`. */
+  readonly mayCopyTo: (to: MemberId) => boolean;
+  sendPeer(to: MemberId, message: PeerMessage): void;
+  /** The disk failed: this member must stop. */
+  failed(error: DiskError): void;
+  requestTurn(): void;
+  readonly took: WorkListener['took'];
+}
+
+/** Counts of the snapshots exchanged with one peer since this member started. */
+export interface ExchangedSnapshots {
+  sent: number;
+  sendFailures: number;
+  received: number;
+}
+
+export class Snapshots {
+  readonly #options: ReplicaOptions;
+  readonly #owner: SnapshotsOwner;
+  readonly #sender: SnapshotSender;
+  readonly #receiver: SnapshotReceiver;
+  readonly #taker: SnapshotTaker;
+  /** The newest durable snapshot. */
+  #newest: SnapshotFile | undefined;
+  /** A received snapshot that Raft has not yet accepted or rejected. */
+  #arrived: ArrivedSnapshot | undefined;
+  /** StateMachine.workBytes at the newest snapshot, or at the one that is being taken. */
+  #coveredWorkBytes = 0;
+  #aborted = false;
+  /** True if the next tick starts a snapshot, however short the log is. */
+  #isWanted = false;
+  /** True if the snapshot that is being taken was not due. */
+  #isExtra = false;
+  takenTotal = 0;
+  /** Whether the data directory holds a state that a snapshot has contradicted. */
+  hasFormerState: boolean;
+  /** Snapshot transfer counters for each peer, by member id. */
+  readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
+
+  constructor(options: ReplicaOptions, newest: SnapshotFile | undefined, owner: SnapshotsOwner) {
+    this.#options = options;
+    this.#owner = owner;
+    this.#newest = newest;
+    const { disk, platform, trace, clock, took } = owner;
+    this.hasFormerState = recoverFormerStates(disk);
+    const { electionTicks, tickMs, snapshotBytesPerSecondMax } = options;
+    const send = (to: MemberId, message: PeerMessage): void => owner.sendPeer(to, message);
+    const requestTurn = (): void => owner.requestTurn();
+    const failed = (error: DiskError): void => owner.failed(error);
+    const { snapshotChunkBytes: chunkBytes, snapshotSliceBytes: sliceBytes } = { ...REPLICA_LIMITS, ...options.limits };
+    const giveUpTicks = GIVE_UP_ELECTIONS * electionTicks;
+    this.#sender = new SnapshotSender({
+      chunkBytes,
+      firstTransferId: 1 + owner.random.stream('transfer-ids').integer(TRANSFER_ID_BOUND),
+      bytesPerTickMax: Math.max(1, Math.floor((snapshotBytesPerSecondMax * tickMs) / 1000)),
+      resendTicks: electionTicks,
+      window: owner.window,
+      isActive: (to) => owner.raft.status().progress.some(({ member, isActive }) => member === to && isActive),
+      giveUpTicks,
+      trace,
+      send,
+      finished: (to, outcome) => {
+        const exchanged = this.exchangedWith(to);
+        if (outcome === 'finished') exchanged.sent += 1;
+        else exchanged.sendFailures += 1;
+        owner.raft.reportSnapshot(to, outcome);
+        requestTurn();
+      },
+    });
+    const arrived = (snapshot: ArrivedSnapshot): void => this.#offer(snapshot);
+    const ends = { arrived, failed, requestTurn, clock, took };
+    const makeWayFor = this.#makeWayFor.bind(this);
+    this.#receiver = new SnapshotReceiver({
+      disk,
+      platform,
+      ids: options,
+      giveUpTicks,
+      trace,
+      send,
+      makeWayFor,
+      ...ends,
+    });
+    const taken = (snapshot: SnapshotFile): void => {
+      this.takenTotal += 1;
+      this.#supersede(snapshot);
+    };
+    // An extra snapshot replaces a damaged file, and `not-found` means that another program removes files. A member that halted for
+    // either failure could lose the only whole copy, in its memory.
+    const notTaken = (error: DiskError): void =>
+      this.#isExtra || error.code === 'not-found'
+        ? trace.event('file-check-failed', { reason: error.message })
+        : failed(error);
+    const outcomes = { ...ends, taken, failed: notTaken };
+    this.#taker = new SnapshotTaker({ disk, platform, ids: options, trace, sliceBytes, ...outcomes });
+  }
+
+  exchangedWith(member: MemberId): ExchangedSnapshots {
+    const exchanged = this.#exchanged.get(member) ?? { sent: 0, sendFailures: 0, received: 0 };
+    this.#exchanged.set(member, exchanged);
+    return exchanged;
+  }
+
+  /** Index of the newest durable snapshot; 0 if there is none. */
+  get index(): number {
+    return this.#newest?.index ?? 0;
+  }
+
+  get newest(): SnapshotFile | undefined {
+    return this.#newest;
+  }
+
+  /** Asks for a snapshot, or hurries the one under way. It may have the index of the newest one, and then replaces that file. */
+  takeSoon(): void {
+    this.#taker.hurry();
+    this.#isWanted = !this.#taker.active && !this.#receiver.active && this.#owner.state().appliedIndex > 0;
+  }
+
+  /** True while a snapshot from the leader is being received or loaded. */
+  get isReceiving(): boolean {
+    return this.#receiver.active;
+  }
+
+  /** A snapshot is being taken, sent or received. */
+  get isBusy(): boolean {
+    return this.#taker.active || this.isReceiving || this.floorIndex !== Number.POSITIVE_INFINITY;
+  }
+
+  /** The index of the oldest snapshot that is still being sent. Log entries after this index must stay in memory. */
+  get floorIndex(): number {
+    return this.#sender.floorIndex;
+  }
+
+  /** True if taking or sending a snapshot may need another iteration of the main loop. */
+  get hasSlice(): boolean {
+    return this.#taker.hasSlice || this.#sender.hasChunk;
+  }
+
+  /**
+   * Sends the current state to a follower as a snapshot. The state must still be at the index in the message, so call this before
+   * applying any more entries.
+   */
+  send(message: InstallSnapshotMessage): void {
+    if (!this.#owner.mayCopyTo(message.to)) {
+      // Raft asks again after the follower's next response to a heartbeat.
+      this.#owner.raft.reportSnapshot(message.to, 'failed');
+      return;
+    }
+    assert(!this.#owner.state().directory.differs(this.#options.memberId), '[V4] a differing member sends no snapshot');
+    const state = this.#owner.state().freeze(this.#options.memberId);
+    assert(
+      state.metadata.index === message.snapshot.index,
+      () => `the snapshot to send is of ${message.snapshot.index}, the state is at ${state.metadata.index}`,
+    );
+    this.#sender.start(message.to, message.term, state);
+  }
+
+  receive(from: MemberId, message: SnapshotBegin | SnapshotChunk | SnapshotAck): void {
+    switch (message.kind) {
+      case 'snapshot-begin':
+        this.#receiveBegin(from, message);
+        break;
+      case 'snapshot-chunk':
+        this.#receiver.chunk(from, message);
+        break;
+      case 'snapshot-ack':
+        this.#sender.acknowledge(from, message);
+        break;
+    }
+  }
+
+  tick(): void {
+    this.#sender.tick();
+    this.#receiver.tick(this.#owner.raft);
+    this.#taker.tick();
+    this.#maybeTake();
+  }
+
+  /**
+   * Advances the snapshot work and returns the number of bytes serialised. Call this once per iteration of the main loop, after handling
+   * Raft's output (a Ready). A received snapshot that Raft has not accepted by then is discarded.
+   */
+  turn(): number {
+    const arrived = this.#arrived;
+    if (arrived !== undefined) {
+      this.#arrived = undefined;
+      this.#owner.trace.event('snapshot-rejected', { index: arrived.metadata.index, from: arrived.from });
+      this.#remove(arrived.file);
+      arrived.done('rejected');
+    }
+    this.#receiver.turn();
+    const sentBytes = this.#sender.pump();
+    if (this.#sender.hasChunk) this.#owner.requestTurn();
+    return sentBytes + this.#taker.step(this.#owner.raft.persistedIndex);
+  }
+
+  /** Returns the received snapshot that Raft has accepted. The caller must replace the member's state with it, then call installed(). */
+  takeArrived(index: number): ArrivedSnapshot {
+    const arrived = this.#arrived;
+    assert(arrived?.metadata.index === index, () => `no snapshot of index ${index} has arrived`);
+    this.#arrived = undefined;
+    this.#taker.abort();
+    this.#coveredWorkBytes = 0;
+    arrived.state.adopt(this.#options.memberId, arrived.from);
+    this.exchangedWith(arrived.from).received += 1;
+    this.#owner.trace.event('snapshot-installed', { index, from: arrived.from });
+    return arrived;
+  }
+
+  /**
+   * True if the message has entries that must be dropped, because another leader's snapshot is about to be installed. Until then, nothing
+   * has compared the two leaders' histories.
+   */
+  excludes({ type, from }: Message): boolean {
+    return this.#arrived !== undefined && type === 'append' && this.#arrived.from !== from;
+  }
+
+  /** Call once the log has been durably reset to begin after this snapshot. */
+  installed(arrived: ArrivedSnapshot): void {
+    this.#supersede(arrived.file);
+    arrived.done('installed');
+  }
+
+  /** Cancels snapshot transfers to former members. */
+  membersChanged(members: ReadonlySet<MemberId>): void {
+    this.#sender.dropAllBut(members);
+  }
+
+  failTransfers(): void {
+    this.#sender.failAll();
+  }
+
+  leadershipLost(): void {
+    this.#sender.stop();
+  }
+
+  abort(): void {
+    this.#aborted = true;
+    this.#taker.abort();
+    this.#receiver.abort();
+    this.#sender.stop();
+  }
+
+  #receiveBegin(from: MemberId, begin: SnapshotBegin): void {
+    if (begin.metadata.index > this.#owner.raft.commit) {
+      this.#receiver.begin(from, begin);
+      return;
+    }
+    // Skip the transfer, because this member already has the entries that the snapshot covers. Raft's response tells the leader how far
+    // this member's log reaches.
+    this.#stepInstall(from, begin);
+    this.#owner.sendPeer(from, { kind: 'snapshot-ack', transferId: begin.transferId, offset: 0, status: 'installed' });
+  }
+
+  /** Saves this member's state if `later` contradicts it, unless a majority has already found this member to differ. */
+  *#makeWayFor(later: StateMachine, from: MemberId): Generator<void, void> {
+    const { disk, platform, trace } = this.#owner;
+    const own = this.#owner.state();
+    if (own.directory.differs(this.#options.memberId) || this.#owner.isOtherHistory(later)) return;
+    const slices = contradiction(own, later, platform);
+    let slice = slices.next();
+    for (; slice.done !== true; slice = slices.next()) yield this.#owner.requestTurn();
+    const reason = slice.value;
+    if (reason === undefined) return;
+    const { revision } = own.store;
+    const saving = { isDone: false };
+    const isWanted = (): boolean => !this.#aborted;
+    const name = freeFormerName(disk);
+    saveFormerState({ disk, platform, ids: this.#options, name }, own.freeze(), isWanted, (error) => {
+      if (error !== undefined) return this.#owner.failed(error);
+      saving.isDone = true;
+      this.hasFormerState = true;
+      trace.event('snapshot-contradicts', { from, reason, revision, kept: name });
+      this.#owner.requestTurn();
+    });
+    while (!saving.isDone) yield;
+  }
+
+  /** Passes a fully received snapshot to Raft, which accepts or rejects it in the next iteration of the main loop. */
+  #offer(arrived: ArrivedSnapshot): void {
+    if (this.#aborted) return;
+    this.#arrived = arrived;
+    // The next turn rejects a snapshot that Raft has not taken.
+    if (!this.#owner.isOtherHistory(arrived.state)) this.#stepInstall(arrived.from, arrived);
+    this.#owner.requestTurn();
+  }
+
+  #stepInstall(from: MemberId, { term, metadata: snapshot }: Pick<SnapshotBegin, 'term' | 'metadata'>): void {
+    this.#owner.raft.step({ type: 'install-snapshot', from, to: this.#options.memberId, term, snapshot });
+  }
+
+  #maybeTake(): void {
+    if (this.#taker.active || this.#receiver.active || !(this.#isWanted || this.#isDue())) return;
+    this.#isWanted = false;
+    this.#isExtra = !this.#isDue();
+    this.#coveredWorkBytes = this.#owner.state().workBytes;
+    this.#taker.start(this.#owner.state().freeze(this.#options.memberId));
+  }
+
+  #isDue(): boolean {
+    const { store, workBytes, appliedIndex } = this.#owner.state();
+    if (appliedIndex <= this.index) return false;
+    // Take a snapshot when the log outgrows the serialised state or the last snapshot, whichever is smaller. Without the second limit, a
+    // growing state could postpone snapshots forever.
+    //
+    // The state's size in memory would be a poor threshold: it can be three times the serialised size, so restarts would replay more log.
+    const bytes = Math.min(store.streamBytes, this.#newest?.bytes ?? 0);
+    const dueBytes = Math.max(this.#options.snapshotLogBytesMin, bytes) * this.#patience();
+    return this.#owner.wal.bytesAfter(this.index) + workBytes - this.#coveredWorkBytes >= dueBytes;
+  }
+
+  /**
+   * Returns the factor by which this voter raises its snapshot threshold. Each voter gets a different factor, so that the voters do not all
+   * take snapshots at the same time.
+   */
+  #patience(): number {
+    const { voters } = this.#owner.state().config;
+    return 1 + Math.max(0, voters.indexOf(this.#options.memberId)) / SNAPSHOT_STAGGER;
+  }
+
+  /** Makes `snapshot` the newest one, then deletes the previous snapshot and the obsolete log entries. `snapshot` must be durable. */
+  #supersede(snapshot: SnapshotFile): void {
+    const former = this.#newest;
+    this.#newest = snapshot;
+    if (former !== undefined) this.#remove(former);
+    this.#owner.wal.release(snapshot.index, this.#tolerate);
+  }
+
+  /** Deletes a snapshot's file, unless the newest snapshot uses the same file. That happens if they have the same index and term. */
+  #remove(snapshot: SnapshotFile): void {
+    if (snapshot.file !== this.#newest?.file) this.#owner.disk.remove(snapshot.file, this.#tolerate);
+  }
+
+  /** Ignores a failed removal: the next start removes the file. */
+  readonly #tolerate = (error: DiskError | undefined): void => {
+    if (error !== undefined) this.#owner.trace.event('remove-failed', { reason: error.message });
+  };
+}

@@ -1,0 +1,53 @@
+/** The serialised form of a state machine: the member directory's length, the directory, then the serialised store. */
+import { DIRECTORY_BYTES_MAX } from '@quorate/transport/wire';
+import { Directory } from '../members/directory.js';
+
+/** Size of the little-endian length field that precedes the directory. */
+const DIRECTORY_LENGTH_BYTES = 4;
+
+/** Encodes the header that precedes the serialised store. Throws a RangeError for a directory that StateStream would refuse. */
+export function encodeHead(directory: Uint8Array): Uint8Array {
+  if (directory.length > DIRECTORY_BYTES_MAX)
+    throw new RangeError(`a directory of ${directory.length} bytes is too long`);
+  const head = new Uint8Array(DIRECTORY_LENGTH_BYTES + directory.length);
+  new DataView(head.buffer).setUint32(0, directory.length, true);
+  head.set(directory, DIRECTORY_LENGTH_BYTES);
+  return head;
+}
+
+/** Splits a serialised state, arriving in chunks of any size, into the member directory and the store's data. */
+export class StateStream {
+  readonly #store: { push(chunk: Uint8Array, checksum?: number): void };
+  #head = new Uint8Array(0);
+  #directory: Directory | undefined;
+
+  /** `store` receives the serialised store: the rest of the stream after the member directory (the members' names and addresses). */
+  constructor(store: { push(chunk: Uint8Array, checksum?: number): void }) {
+    this.#store = store;
+  }
+
+  push(chunk: Uint8Array, checksum?: number): void {
+    if (this.#directory !== undefined) {
+      this.#store.push(chunk, checksum);
+      return;
+    }
+    const head = new Uint8Array(this.#head.length + chunk.length);
+    head.set(this.#head);
+    head.set(chunk, this.#head.length);
+    this.#head = head;
+    if (head.length < DIRECTORY_LENGTH_BYTES) return;
+    const length = new DataView(head.buffer).getUint32(0, true);
+    if (length > DIRECTORY_BYTES_MAX) throw new RangeError(`snapshot: a directory of ${length} bytes is not credible`);
+    const end = DIRECTORY_LENGTH_BYTES + length;
+    if (head.length < end) return;
+    this.#directory = Directory.decode(head.subarray(DIRECTORY_LENGTH_BYTES, end));
+    this.#head = new Uint8Array(0);
+    if (head.length > end) this.#store.push(head.subarray(end));
+  }
+
+  /** Returns the member directory. Call this once the store has received data, or after the whole stream has been pushed. */
+  finish(): Directory {
+    if (this.#directory === undefined) throw new RangeError('snapshot: the stream ends before its directory');
+    return this.#directory;
+  }
+}

@@ -1,0 +1,110 @@
+/** Tests the decision whether a member with an empty data directory may bootstrap a cluster. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import {
+  type BootstrapPlan,
+  type Cofounder,
+  type Finding,
+  foundersToken,
+  mayBootstrap,
+  remembered,
+} from '../../src/boot/may-bootstrap.js';
+
+const [one, two, three, four] = ['one', 'two', 'three', 'four'].map((name, index) => ({
+  name,
+  peerAddress: `10.0.0.${index + 1}:7000`,
+  instance: `directory of ${name}`,
+})) as [Cofounder, Cofounder, Cofounder, Cofounder];
+const itself: Finding = { kind: 'self' };
+const absent: Finding = { kind: 'absent' };
+const silent: Finding = { kind: 'silent' };
+const member: Finding = { kind: 'member' };
+const empty = (founder: Cofounder): Finding => ({ kind: 'empty', founder });
+
+/** Returns the bootstrap members with which `self` bootstraps a cluster of three after these rounds, if it does. */
+function founders(self: Cofounder, ...rounds: readonly (readonly Finding[])[]): readonly Cofounder[] | undefined {
+  const findings = rounds.reduce((earlier, round) => remembered(earlier, round, true), []);
+  const verdict = mayBootstrap({ kind: 'together', size: 3, self, findings }, false);
+  return verdict.kind === 'go' ? verdict.value.founders : undefined;
+}
+
+it('[M9] a member that has belonged to a cluster bootstraps under no plan', () => {
+  const plans: readonly BootstrapPlan[] = [
+    { kind: 'alone', findings: [], isLastCall: true },
+    { kind: 'together', size: 3, self: one, findings: [itself, empty(two), empty(three)] },
+    { kind: 'listed', clusterId: 7, memberId: 1, size: 1, views: [], isLastCall: true },
+  ];
+  for (const plan of plans) {
+    assert.deepEqual([mayBootstrap(plan, false).kind, mayBootstrap(plan, true).kind], ['go', 'refuse'], plan.kind);
+  }
+  assert.equal(mayBootstrap({ kind: 'join-only' }, false).kind, 'refuse');
+});
+
+describe('a member that bootstraps alone', () => {
+  const cases: readonly (readonly [readonly Finding['kind'][], 'at once' | 'at the last call' | 'never'])[] = [
+    [[], 'at once'],
+    [['self'], 'at once'],
+    [['empty', 'absent'], 'at once'],
+    [['self', 'empty', 'absent'], 'at once'],
+    [['absent'], 'at the last call'],
+    [['self', 'absent', 'absent'], 'at the last call'],
+    [['self', 'empty', 'absent', 'absent', 'absent'], 'at the last call'],
+    [['empty', 'silent'], 'never'],
+    [['self', 'member', 'empty'], 'never'],
+  ];
+  for (const [kinds, expected] of cases) {
+    it(`and finds [${kinds.join(', ')}] does so ${expected}`, () => {
+      const findings = kinds.map((kind) => ({ kind }));
+      const [early, late] = [false, true].map((isLastCall) =>
+        mayBootstrap({ kind: 'alone', findings, isLastCall }, false),
+      );
+      const isDoubtful = late?.kind === 'go' && late.value.isDoubtful === true;
+      assert.equal(early?.kind === 'go' ? 'at once' : isDoubtful ? 'at the last call' : 'never', expected);
+      assert.equal(late?.kind, expected === 'never' ? 'wait' : 'go');
+    });
+  }
+});
+
+describe('members that bootstrap together', () => {
+  it('wait until each has reported an empty data directory', () => {
+    assert.equal(founders(one, [itself, absent, absent]), undefined);
+    assert.equal(founders(one, [itself, empty(two), silent]), undefined);
+    assert.deepEqual(founders(one, [itself, empty(two), empty(three)]), [one, two, three]);
+  });
+
+  it('remember a bootstrap member that has answered once, unless it has become a member', () => {
+    const first = [itself, empty(two), absent];
+    assert.deepEqual(founders(one, first, [itself, absent, empty(three)]), [one, two, three]);
+    assert.equal(founders(one, first, [itself, member, empty(three)]), undefined);
+    assert.equal(founders(one, first, [itself, member, absent], [itself, absent, empty(three)]), undefined);
+  });
+
+  it('may leave their own address out', () => {
+    assert.deepEqual(founders(three, [empty(one), empty(two)]), [three, one, two]);
+  });
+
+  it('are those at the first addresses', () => {
+    assert.equal(founders(four, [empty(one), empty(two), empty(three), itself]), undefined);
+    assert.equal(founders(four, [empty(one), empty(two), empty(three)]), undefined);
+    assert.deepEqual(founders(one, [itself, empty(two), empty(three), empty(four)]), [one, two, three]);
+  });
+
+  it('[M9] wait while a member answers at a later address, but not for a load balancer without members', () => {
+    const all = [itself, empty(two), empty(three)];
+    assert.equal(founders(one, [...all, member]), undefined);
+    for (const last of [absent, silent, itself]) assert.deepEqual(founders(one, [...all, last]), [one, two, three]);
+  });
+
+  it('take the list of a quicker bootstrap member after an interruption, but not after losing the data directory', () => {
+    const quicker: Finding = { kind: 'member', founders: [one, two, three] };
+    assert.deepEqual(founders(three, [quicker, absent, itself]), [one, two, three]);
+    assert.equal(founders({ ...three, instance: 'another' }, [quicker, empty(two), itself]), undefined);
+  });
+
+  it('derive one token in any order, and another one from other data directories', () => {
+    const token = foundersToken([one, two, three]);
+    assert.equal(token, 'quorate directory of one directory of three directory of two');
+    assert.equal(foundersToken([three, one, two]), token);
+    assert.notEqual(foundersToken([one, two, { ...three, instance: 'another' }]), token);
+  });
+});

@@ -1,0 +1,232 @@
+/**
+ * Tests whether a member with an empty data directory may create or join a cluster (judgeBootstrap, judgeJoining). Also tests the log
+ * entries that bootstrap a cluster.
+ */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { noTrace } from '@quorate/io';
+import {
+  applyConfigChange,
+  type ConfigState,
+  decodeConfigChange,
+  EMPTY_CONFIG,
+  type InitialState,
+} from '@quorate/raft';
+import { commonBootstrapBatch } from '../../src/boot/bootstrap.js';
+import { meetListed } from '../../src/boot/listed-start.js';
+import { planSoleMember } from '../../src/boot/sole-member.js';
+import { judgeBootstrap, judgeJoining } from '../../src/boot/static-bootstrap.js';
+import { decodePeerView, encodePeerView, type KnownMember, type PeerView } from '../../src/members/peer-view.js';
+
+const START = { clusterVersion: 1, revision: 1, timeMs: 0 };
+
+const CLUSTER = 77;
+const plan = { clusterId: CLUSTER, memberId: 1, size: 3 };
+
+/** Returns the status (PeerView) that a member reports to its peers before it has bootstrapped the cluster. */
+function founder(memberId: number, clusterId = CLUSTER): PeerView {
+  return { isMember: false, clusterId, memberId, members: [], isRemoved: false };
+}
+
+function member(memberId: number, started: readonly number[] = [], changes: Partial<PeerView> = {}): PeerView {
+  const members = [1, 2, 3].map((id) => known(id, started.includes(id)));
+  return { isMember: true, clusterId: CLUSTER, memberId, members, isRemoved: false, ...changes };
+}
+
+function known(id: number, isStarted: boolean): KnownMember {
+  return { id, name: `node${id}`, peerUrls: [`http://host${id}:1`], isStarted };
+}
+
+describe('a bootstrap member', () => {
+  it('starts when all members have answered, bootstrapped or not', () => {
+    assert.equal(judgeBootstrap(plan, [founder(2), founder(3)], false).kind, 'go');
+    assert.equal(judgeBootstrap(plan, [member(2), founder(3)], false).kind, 'go');
+    assert.equal(judgeBootstrap({ ...plan, size: 1 }, [], false).kind, 'go');
+  });
+
+  it('starts with a majority after the last call', () => {
+    assert.equal(judgeBootstrap(plan, [founder(2)], false).kind, 'wait');
+    assert.equal(judgeBootstrap(plan, [founder(2)], true).kind, 'go');
+    assert.equal(judgeBootstrap({ ...plan, size: 4 }, [founder(2)], true).kind, 'wait');
+  });
+
+  it('waits without limit while it is alone', () => {
+    const verdict = judgeBootstrap(plan, [], true);
+    assert.deepEqual(verdict, { kind: 'wait', reason: '1 of 3 members are up, 2 are needed' });
+  });
+
+  it('may start after the others, if it never ran', () => {
+    assert.equal(judgeBootstrap(plan, [member(2, [2, 3]), member(3, [2, 3])], false).kind, 'go');
+  });
+
+  it('[M4] is refused if any member knows it as started', () => {
+    const verdict = judgeBootstrap(plan, [member(2), member(3, [1])], true);
+    assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /member 1 has already been bootstrapped/);
+  });
+
+  it('is refused if it was removed, and by members of another cluster', () => {
+    const removed = judgeBootstrap(plan, [member(2, [], { isRemoved: true, members: [known(2, true)] })], true);
+    assert.match(removed.kind === 'refuse' ? removed.reason : removed.kind, /permanently removed/);
+    const foreign = judgeBootstrap(plan, [member(2, [], { clusterId: 78 })], true);
+    assert.match(foreign.kind === 'refuse' ? foreign.reason : foreign.kind, /cluster ID mismatch/);
+  });
+
+  it('does not count bootstrap members of another cluster, joining members, and a second response of one member', () => {
+    for (const view of [founder(2, 78), founder(2, 0), founder(1)]) {
+      assert.equal(judgeBootstrap(plan, [view], true).kind, 'wait');
+    }
+    assert.equal(judgeBootstrap(plan, [founder(2), founder(2)], false).kind, 'wait');
+  });
+});
+
+describe('a member that was added', () => {
+  const listed = [1, 2, 3].map((id) => [`http://host${id}:1`]);
+  const joining = { peerUrls: ['http://host1:1'], listed };
+
+  it('finds its id by its URLs', () => {
+    const verdict = judgeJoining(joining, [member(2, [2, 3]), member(3, [2, 3])], false);
+    assert.deepEqual(verdict.kind === 'go' && [verdict.value.clusterId, verdict.value.memberId], [CLUSTER, 1]);
+  });
+
+  it('waits for all members, and joins without the silent ones after the last call', () => {
+    assert.equal(judgeJoining(joining, [], true).kind, 'wait');
+    assert.equal(judgeJoining(joining, [member(2, [2, 3])], false).kind, 'wait');
+    assert.equal(judgeJoining(joining, [member(2, [2, 3])], true).kind, 'go');
+  });
+
+  it('believes the one member that knows it, and gives up after the last call if none does', () => {
+    const behind = member(2, [2, 3], { members: [known(2, true), known(3, true)] });
+    assert.equal(judgeJoining(joining, [behind, member(3, [2, 3])], false).kind, 'go');
+    assert.equal(judgeJoining(joining, [behind], false).kind, 'wait');
+    const verdict = judgeJoining(joining, [behind], true);
+    assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /error validating peerURLs: no member/);
+  });
+
+  it('[M4] is refused if it has run before', () => {
+    const verdict = judgeJoining(joining, [member(2, [1, 2, 3])], true);
+    assert.match(verdict.kind === 'refuse' ? verdict.reason : verdict.kind, /already been bootstrapped/);
+  });
+
+  it("is refused if its list differs from the cluster's", () => {
+    const short = judgeJoining({ ...joining, listed: listed.slice(0, 2) }, [member(2)], true);
+    assert.match(short.kind === 'refuse' ? short.reason : short.kind, /member count is unequal/);
+    const other = judgeJoining({ ...joining, listed: [...listed.slice(0, 2), ['http://x:1']] }, [member(2)], true);
+    assert.match(other.kind === 'refuse' ? other.reason : other.kind, /unmatched member/);
+  });
+});
+
+describe('a list of bootstrap members', () => {
+  const members = [1, 2, 3].map((id) => ({ id, name: `node${id}`, peerUrls: [`http://host${id}:1`] }));
+  const identity = { clusterId: 0, memberId: 0, name: 'node1', instance: 'x' };
+
+  /** Simulates a member that gets no responses from its peers. Returns how many seconds the member waits before it gives up. */
+  function waitAlone(isFromJoin: boolean): number | undefined {
+    let seconds = 0;
+    const seams = { clock: { nowMs: () => seconds * 1000 }, trace: noTrace };
+    const meeting = meetListed(
+      seams,
+      identity,
+      { clusterId: CLUSTER, members, state: 'new' },
+      { times: {}, hasBelonged: false, isFromJoin },
+    );
+    meeting.next();
+    for (; seconds < 3600; seconds += 1) {
+      const step = meeting.next({ views: new Map(), problems: '' });
+      if (step.done !== true) continue;
+      assert.equal(step.value, undefined);
+      return seconds;
+    }
+    return undefined;
+  }
+
+  it('may be out of date if it came from another member, and is asked for again; a configured one stays', () => {
+    assert.equal(waitAlone(true), 10);
+    assert.equal(waitAlone(false), undefined);
+  });
+});
+
+describe('the entries of bootstrap members', () => {
+  const members = [
+    { id: 9, name: 'b', peerUrls: ['http://b:2380'] },
+    { id: 4, name: 'a', peerUrls: ['http://a:2380', 'http://a:7001'] },
+  ];
+  const batch = commonBootstrapBatch(members);
+
+  it('are the same for every order of the list, and lead to a configuration of all members', () => {
+    assert.deepEqual(commonBootstrapBatch(members.toReversed()), batch);
+    assert.deepEqual(batch.hardState, { term: 1, vote: 0, commit: 2 });
+    let config = EMPTY_CONFIG;
+    for (const entry of batch.entries) config = applyConfigChange(config, decodeConfigChange(entry.data));
+    assert.deepEqual(config.voters, [4, 9]);
+  });
+
+  it('[M5] never change between releases', () => {
+    const texts = batch.entries.map(({ data }) => Buffer.from(decodeConfigChange(data).context).toString());
+    assert.deepEqual(texts, [
+      '[{"id":4,"name":"a","peerAddress":"a:2380","clientAddress":"","instance":"","promoteWhenCaughtUp":false,' +
+        '"peerUrls":["http://a:2380","http://a:7001"],"clientUrls":[]}]',
+      '[{"id":9,"name":"b","peerAddress":"b:2380","clientAddress":"","instance":"","promoteWhenCaughtUp":false,' +
+        '"peerUrls":["http://b:2380"],"clientUrls":[]}]',
+    ]);
+  });
+});
+
+describe('an encoded view', () => {
+  it('can be decoded, and malformed ones are refused', () => {
+    const view = member(2, [3]);
+    assert.deepEqual(decodePeerView(encodePeerView(view)), view);
+    for (const json of ['', '{}', 'null', '[]', JSON.stringify({ ...view, members: [{}] }), '{"isMember":true}']) {
+      assert.throws(() => decodePeerView(Buffer.from(json)));
+    }
+  });
+});
+
+function config(voters: number[], learners: number[] = [], votersOutgoing: number[] = []): ConfigState {
+  return { voters, learners, votersOutgoing, learnersNext: [], autoLeave: votersOutgoing.length > 0 };
+}
+
+function quiet(voters: number[]): InitialState {
+  return {
+    hardState: { term: 5, vote: 1, commit: 7 },
+    applied: { index: 7, term: 5, config: config(voters) },
+    compacted: { index: 7, term: 5 },
+    entries: [],
+  };
+}
+
+describe('a member forced to be the only one', () => {
+  for (const [what, from] of [
+    ['a voter of three', config([1, 2, 3])],
+    ['a learner', config([2, 3], [1])],
+    ['a voter among learners', config([1, 2], [3, 4])],
+    ['a voter in a joint configuration', config([1, 2, 4], [], [1, 2, 3])],
+  ] as const) {
+    it(`leaves ${what} alone, one step per entry, after its whole log`, () => {
+      const entries = [7, 8].map((index) => ({ index, term: 4, type: 'normal' as const, data: new Uint8Array(1) }));
+      const made = planSoleMember(
+        {
+          hardState: { term: 5, vote: 2, commit: 7 },
+          applied: { index: 7, term: 4, config: from },
+          compacted: { index: 6, term: 4 },
+          entries,
+        },
+        1,
+        START,
+      );
+      assert.ok(made.kind === 'change');
+      let present: ConfigState = from;
+      for (const [position, entry] of made.batch.entries.entries()) {
+        assert.deepEqual([entry.index, entry.term], [9 + position, 5]);
+        present = applyConfigChange(present, decodeConfigChange(entry.data));
+      }
+      assert.deepEqual([present.voters, present.learners, present.votersOutgoing], [[1], [], []]);
+      assert.deepEqual(made.batch.hardState, { term: 5, vote: 2, commit: 8 + made.batch.entries.length });
+    });
+  }
+
+  it('needs no change when it is alone, and is refused as a stranger', () => {
+    assert.equal(planSoleMember(quiet([1]), 1, START).kind, 'done');
+    assert.equal(planSoleMember(quiet([2, 3]), 1, START).kind, 'stranger');
+    assert.equal(planSoleMember(quiet([]), 1, START).kind, 'stranger');
+  });
+});

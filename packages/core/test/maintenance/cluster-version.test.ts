@@ -1,0 +1,202 @@
+/**
+ * Tests that the cluster version rises only when all members support the next version. Until then, no command that needs the next version
+ * may enter the log.
+ */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { nodePlatform } from '@quorate/io/node';
+import { encodeCommand, putOf, Store, StoreVersionError } from '@quorate/store';
+import { SNAPSHOT_FORMAT } from '@quorate/store/snapshot/snapshot';
+import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
+import { encodeRaise, outgrown, raisedTo } from '../../src/state/command-version.js';
+import { StateMachine } from '../../src/state/state-machine.js';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+const OLD: VersionRange = { lowest: 1, highest: 1 };
+const { highest } = VERSIONS;
+const NEXT: VersionRange = { lowest: highest, highest: highest + 1 };
+
+function versionsOf(cluster: VirtualCluster): readonly (number | undefined)[] {
+  return cluster.members.map(({ replica }) => replica?.state.store.clusterVersion);
+}
+
+function restart(member: VirtualMember, versions: VersionRange, clusterVersionMax?: number): void {
+  member.kill();
+  member.settings = { versions, clusterVersionMax };
+  member.start();
+}
+
+/** Returns the first chunk of a snapshot of the store. */
+function streamOf(store: Store): Uint8Array {
+  return store.freeze().chunks().next(1024) ?? new Uint8Array(0);
+}
+
+describe('a cluster whose members are upgraded one after the other', () => {
+  it('[M8] rises once, when the last member is upgraded', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+    for (const member of [one, two]) {
+      restart(member, VERSIONS);
+      cluster.run(5_000);
+      assert.deepEqual(versionsOf(cluster), [1, 1, 1]);
+    }
+    restart(three, VERSIONS);
+    cluster.until(() => versionsOf(cluster).every((version) => version === VERSIONS.highest));
+    cluster.catchUp();
+    const { appliedIndex } = cluster.theLeader.replica?.state ?? {};
+    cluster.run(5_000);
+    assert.equal(cluster.theLeader.replica?.state.appliedIndex, appliedIndex);
+  });
+
+  it('rises to the version that all members know, and keeps it over restarts', () => {
+    const cluster = new VirtualCluster(3, { versions: VERSIONS });
+    const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+    cluster.until(() => versionsOf(cluster).every((version) => version === highest));
+    for (const member of [one, two]) restart(member, NEXT);
+    cluster.run(5_000);
+    assert.deepEqual(versionsOf(cluster), [highest, highest, highest]);
+    restart(three, NEXT);
+    cluster.until(() => versionsOf(cluster).every((version) => version === NEXT.highest));
+  });
+
+  it('waits for a member that is down: it may return with its former release', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+    restart(three, VERSIONS);
+    cluster.run(2_000);
+    three.kill();
+    for (const member of [one, two]) restart(member, VERSIONS);
+    cluster.run(10_000);
+    assert.deepEqual(versionsOf(cluster), [1, 1, undefined]);
+    three.settings = { versions: OLD };
+    three.start();
+    cluster.run(10_000);
+    assert.deepEqual(versionsOf(cluster), [1, 1, 1]);
+  });
+
+  it('waits while an operator limits the version of one member', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    for (const member of cluster.members) restart(member, VERSIONS, member.id === 2 ? 1 : undefined);
+    cluster.run(10_000);
+    assert.deepEqual(versionsOf(cluster), [1, 1, 1]);
+    restart(cluster.members[1] as VirtualMember, VERSIONS);
+    cluster.until(() => versionsOf(cluster).every((version) => version === highest));
+  });
+
+  it('stops a member that returns too late to a former release, and names the version that it needs', () => {
+    const cluster = new VirtualCluster(3);
+    cluster.until(() => versionsOf(cluster).every((version) => version === highest));
+    const [member] = cluster.followers as [VirtualMember];
+    let message = '';
+    member.halted = (reason) => {
+      ({ message } = reason);
+    };
+    restart(member, OLD);
+    cluster.until(() => message !== '');
+    const remedy = 'start this member with a newer release';
+    assert.equal(message, `the cluster is at version ${highest}, and this program knows 1 at most: ${remedy}`);
+    // The outdated member refuses to start once its log shows that the version upgrade is committed.
+    restart(member, VERSIONS);
+    cluster.until(() => member.replica !== undefined);
+    for (const value of ['one', 'two']) member.put('key', value);
+    assert.throws(() => {
+      restart(member, OLD);
+      cluster.run(1_000);
+    }, new RegExp(remedy, 'u'));
+  });
+});
+
+describe('a store command', () => {
+  it('is refused at every member while some member does not know its version', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    const put = encodeCommand(nodePlatform, { operation: putOf('a', Buffer.from('value')), limits: undefined });
+    const later = put.slice();
+    later[0] = 2;
+    const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+    const nameOf = ({ id }: VirtualMember): string => cluster.theLeader.replica?.state.directory.get(id)?.name ?? '';
+    const expect = (member: VirtualMember, remedy: string): void => {
+      const results: unknown[] = [];
+      member.replica?.execute(later, (result) => results.push(result));
+      cluster.until(() => results.length > 0);
+      const message = `this needs cluster version 2, and the cluster is at 1: ${remedy}`;
+      assert.deepEqual(results, [{ ok: false, code: 'configuration-refused', outcome: 'rejected', message }]);
+    };
+    cluster.run(2_000);
+    for (const member of cluster.members) {
+      const others = cluster.members.filter((other) => other !== member).map(nameOf);
+      expect(member, `upgrade all members first (${[...others, 'this one'].join(', ')})`);
+    }
+    for (const member of [one, two]) restart(member, VERSIONS);
+    cluster.run(2_000);
+    expect(one, `upgrade all members first (${nameOf(three)})`);
+    three.kill();
+    cluster.run(10_000);
+    expect(one, `start or remove members that do not respond (${nameOf(three)})`);
+  });
+
+  it('waits for the version if all members know it, and fails if its member stops meanwhile', () => {
+    const cluster = new VirtualCluster(3, { versions: OLD });
+    const [one, two] = cluster.members as [VirtualMember, VirtualMember];
+    for (const member of cluster.members) restart(member, VERSIONS);
+    cluster.until(() => cluster.members.every(({ replica }) => replica !== undefined));
+    const operation = { kind: 'auth', change: 'add-role', role: 'early' } as const;
+    const results: unknown[] = [];
+    for (const { replica } of [one, two]) {
+      const data = encodeCommand(nodePlatform, { operation, limits: undefined });
+      replica?.execute(data, (result) => results.push(result.ok ? result.value.kind : result.code));
+    }
+    two.replica?.stop(() => {});
+    two.kill();
+    two.start();
+    cluster.until(() => results.length === 2);
+    assert.deepEqual(results, ['stopped', 'auth']);
+  });
+
+  it('that waits for the version keeps its place among later commands, unless a member is down', () => {
+    for (const isOneDown of [false, true]) {
+      const cluster = new VirtualCluster(3, { versions: OLD });
+      const [one, two, three] = cluster.members as [VirtualMember, VirtualMember, VirtualMember];
+      three.kill();
+      for (const member of isOneDown ? [one, two] : cluster.members) restart(member, VERSIONS);
+      cluster.until(() => cluster.leader !== undefined);
+      const early = one.execute({ kind: 'raise-revision', revision: 100 });
+      assert.equal(one.store.clusterVersion, 1);
+      const response = one.put('a', 'b');
+      assert.equal(response.kind === 'put' && response.revision > 100, !isOneDown);
+      assert.equal(early.result?.ok, isOneDown ? undefined : true);
+    }
+  });
+
+  it('that raises the version is the first one of that version', () => {
+    const state = new StateMachine(nodePlatform);
+    assert.equal(state.apply({ index: 1, term: 1, type: 'normal', data: encodeRaise(2) }), undefined);
+    assert.equal(state.store.clusterVersion, 2);
+    assert.deepEqual(
+      [raisedTo(encodeRaise(7)), raisedTo(Uint8Array.of(1)), raisedTo(Uint8Array.of(0xfe))],
+      [7, undefined, undefined],
+    );
+    assert.equal(outgrown(2, VERSIONS), undefined);
+    assert.equal(outgrown(VERSIONS.highest + 1, VERSIONS)?.code, 'data-folder');
+  });
+});
+
+describe('a snapshot', () => {
+  it('[M8] stays readable for former releases until the version rises, and keeps it afterwards', () => {
+    const store = new Store(nodePlatform);
+    assert.equal(streamOf(store)[4], 2);
+    store.raiseClusterVersion(2);
+    assert.equal(streamOf(store)[4], 3);
+    const loader = Store.loader(nodePlatform);
+    const chunks = store.freeze().chunks();
+    for (let chunk = chunks.next(10); chunk !== undefined; chunk = chunks.next(10)) loader.push(chunk);
+    const copy = loader.finish();
+    assert.equal(copy.clusterVersion, 2);
+    assert.equal(copy.stateHash(), store.stateHash());
+  });
+
+  it('a later format needs a newer release', () => {
+    const later = streamOf(new Store(nodePlatform)).slice();
+    later[4] = SNAPSHOT_FORMAT + 1;
+    assert.throws(() => Store.loader(nodePlatform).push(later), StoreVersionError);
+  });
+});

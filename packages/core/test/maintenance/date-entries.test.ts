@@ -1,0 +1,84 @@
+/** Every member knows the same dates of revisions, whenever it applied them. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { VERSIONS } from '@quorate/transport/wire';
+import { TICK_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+const START_MS = Date.UTC(2030, 0, 1);
+
+function started(size: number, settings: ConstructorParameters<typeof VirtualCluster>[1] = {}): VirtualCluster {
+  const cluster = new VirtualCluster(size, settings);
+  cluster.run(3_000);
+  return cluster;
+}
+
+/** Puts a key, and returns its revision and the second in which the leader got the request. */
+function change(cluster: VirtualCluster): [revision: number, dateMs: number] {
+  const dateMs = START_MS + 1000 * Math.floor(cluster.nowMs / 1000);
+  cluster.theLeader.put('key', '');
+  return [cluster.theLeader.store.revision, dateMs];
+}
+
+test('a member knows the dates of changes that it missed, and of all changes after a restart', () => {
+  const cluster = started(3);
+  const follower = cluster.followers[0] as VirtualMember;
+  follower.kill();
+  const changes = [change(cluster)];
+  cluster.run(5_000);
+  changes.push(change(cluster));
+  for (const member of cluster.members) if (member !== follower) member.kill();
+  cluster.run(60_000);
+  for (const member of cluster.members) member.start();
+  cluster.run(3_000);
+  changes.push(change(cluster));
+  cluster.catchUp();
+  for (const { store } of cluster.members) {
+    for (const [revision, dateMs] of changes) {
+      assert.equal(store.dates.dateOf(revision), dateMs);
+      assert.equal(store.dates.revisionAt(dateMs + 999, store.revision), revision - 1);
+      assert.equal(store.dates.revisionAt(dateMs + 1000, store.revision), revision);
+    }
+  }
+});
+
+test('the writes of a second share one date entry, and an idle cluster writes none', () => {
+  const cluster = started(1);
+  const lastIndex = (): number => cluster.theLeader.replica?.raft.lastIndex ?? 0;
+  const before = lastIndex();
+  cluster.run(5_000);
+  assert.equal(lastIndex(), before);
+  for (let put = 0; put < 10; put++) change(cluster);
+  assert.equal(lastIndex(), before + 11);
+});
+
+test('the expiry of a lease has a date of its own', () => {
+  const cluster = started(1);
+  const leader = cluster.theLeader;
+  leader.grant(7n, 4);
+  leader.put('leased', '', 7n);
+  cluster.until(() => leader.store.keyCount === 0);
+  assert.equal(leader.store.dates.dateOf(leader.store.revision), START_MS + 7_000);
+});
+
+test('a leader whose clock is behind gives no earlier date', () => {
+  const cluster = started(3);
+  const [, dateMs] = change(cluster);
+  for (const member of cluster.members) member.dateErrorMs = -60_000;
+  const [revision] = change(cluster);
+  assert.equal(cluster.theLeader.store.dates.dateOf(revision), dateMs);
+});
+
+test('dates begin again after a raised revision, without a write', () => {
+  const cluster = started(1);
+  const leader = cluster.theLeader;
+  leader.ask({ kind: 'raise-revision', revision: 500 });
+  cluster.run(1_000 + TICK_MS);
+  assert.equal(leader.store.dates.revisionAt(START_MS + 3_000, 501), undefined);
+  assert.equal(leader.store.dates.revisionAt(START_MS + 5_000, 501), 501);
+});
+
+test('a cluster below version 6 has no dates', () => {
+  const cluster = started(1, { versions: { ...VERSIONS, highest: 5 } });
+  change(cluster);
+  assert.equal(cluster.theLeader.store.dates.latestMs, undefined);
+});

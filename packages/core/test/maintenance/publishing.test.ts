@@ -1,0 +1,60 @@
+/** Tests how a member publishes its own name and addresses to the cluster. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Publisher, publicationOf } from '../../src/maintenance/publishing.js';
+import { Directory, type DirectoryMember } from '../../src/members/directory.js';
+
+const known: DirectoryMember = {
+  id: 2,
+  name: 'b',
+  peerAddress: 'peer:1',
+  clientAddress: 'client:1',
+  instance: 'folder',
+  promoteWhenCaughtUp: false,
+  peerUrls: ['http://peer:1'],
+  clientUrls: ['http://client:1'],
+};
+const self = { memberId: 2, name: 'b', peerAddress: 'peer:1', clientAddress: 'client:1' };
+
+const publish = (publisher: Publisher, ...members: DirectoryMember[]): ReturnType<typeof publicationOf> =>
+  publicationOf(publisher, Directory.of(members));
+
+describe('a member that joined by its own call', () => {
+  it('publishes its changes, its peer address included', () => {
+    assert.equal(publish(self, known), undefined);
+    const moved = publish({ ...self, peerAddress: 'peer:2' }, known);
+    assert.equal(moved?.peerAddress, 'peer:2');
+    assert.equal(publish({ ...self, clientUrls: ['http://x:1'] }, known)?.clientUrls?.[0], 'http://x:1');
+  });
+
+  it('publishes a URL with https where members need TLS, and leaves alone one that another member has', () => {
+    const secure = { ...self, isPeerSecure: true };
+    const peerUrls = ['https://peer:1'];
+    assert.deepEqual(publish(secure, known), { id: 2, peerUrls });
+    assert.equal(publish(secure, { ...known, peerUrls }), undefined);
+    assert.equal(publish(secure, known, { ...known, id: 3, peerUrls }), undefined);
+    assert.deepEqual(publish({ ...self, isPeerSecure: false }, { ...known, peerUrls }), {
+      id: 2,
+      peerUrls: ['http://peer:1'],
+    });
+  });
+});
+
+describe('a member whose id existed before its directory', () => {
+  const given = { ...self, directoryOfGivenId: 'folder' };
+
+  it('claims the id for its directory, and leaves its peer URLs to the directory', () => {
+    const said = publish(given, { ...known, name: '', instance: '', clientAddress: '', clientUrls: [] });
+    assert.deepEqual(said, {
+      id: 2,
+      name: 'b',
+      clientAddress: 'client:1',
+      clientUrls: ['http://client:1'],
+      instance: 'folder',
+    });
+    assert.equal(publish({ ...given, peerAddress: 'peer:2' }, known), undefined);
+    const secure = { ...given, isPeerSecure: true };
+    const urls = ['http://other:1', 'http://peer:1'];
+    assert.deepEqual(publish(secure, { ...known, peerUrls: urls })?.peerUrls, ['http://other:1', 'https://peer:1']);
+  });
+});

@@ -1,0 +1,71 @@
+/** Tests what a member reports when it is asked which members it knows. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { EMPTY_CONFIG, type Entry, type EntryType } from '@quorate/raft';
+import { Directory, encodeMembers, encodePublication } from '../../src/members/directory.js';
+import { peerViewOf, tracesIn } from '../../src/members/peer-view.js';
+
+type Traced = Parameters<typeof tracesIn>[0];
+
+const own = { clusterId: 77, memberId: 1 };
+
+function directoryOf(...ids: readonly number[]): Directory {
+  const members = ids.map((id) => ({
+    id,
+    name: `n${id}`,
+    peerAddress: `host:${id}`,
+    clientAddress: '',
+    instance: '',
+    promoteWhenCaughtUp: false,
+  }));
+  const directory = new Directory();
+  const config = { ...EMPTY_CONFIG, voters: ids };
+  directory.applyConfigChange({ changes: [], transition: 'auto', context: encodeMembers(members) }, config);
+  return directory;
+}
+
+/** Returns a stub member with the given vote, applied index and log contents. */
+function traced(vote: number, applied: number, contents: readonly Uint8Array[], type: EntryType = 'normal'): Traced {
+  const entry = (index: number): Entry => ({ index, term: 1, type, data: contents[index - 1] as Uint8Array });
+  return { core: { vote, log: { applied, entry, lastIndex: contents.length } } };
+}
+
+function startedIn(directory: Directory, heardOf: readonly number[]): readonly number[] {
+  const { members } = peerViewOf(own, directory, heardOf, 2);
+  return members.filter(({ isStarted }) => isStarted).map(({ id }) => id);
+}
+
+describe('a member counts as started', () => {
+  it('when the directory has its client URLs', () => {
+    const directory = directoryOf(1, 2, 3);
+    assert.deepEqual(startedIn(directory, []), []);
+    directory.applyPublication({ id: 2, instance: 'folder' });
+    directory.applyPublication({ id: 3, clientUrls: ['http://host:3'] });
+    assert.deepEqual(startedIn(directory, []), [2, 3]);
+  });
+
+  it('when it was heard from', () => {
+    assert.deepEqual(startedIn(directoryOf(1, 2, 3), [3]), [3]);
+  });
+});
+
+describe('[M4] traces of members', () => {
+  const command = Uint8Array.of(1, 2, 3);
+
+  it('are votes given', () => {
+    assert.deepEqual(tracesIn(traced(2, 0, [])), [2]);
+  });
+
+  it('are publications in the log, applied or not: a restart may have lost the commit index', () => {
+    const published = encodePublication({ id: 2, instance: 'folder' });
+    const addressed = encodePublication({ id: 3, clientUrls: ['http://host:3'] });
+    assert.deepEqual(tracesIn(traced(0, 1, [command, published, new Uint8Array(0), addressed])), [0, 2, 3]);
+    assert.deepEqual(tracesIn(traced(0, 2, [command, published])), [0], 'what is applied stands in the directory');
+  });
+
+  it('are not publications by an operator about another member, nor other entries that look similar', () => {
+    const moved = encodePublication({ id: 2, peerUrls: ['http://host:9'] });
+    assert.deepEqual(tracesIn(traced(0, 0, [moved])), [0]);
+    assert.deepEqual(tracesIn(traced(0, 0, [Uint8Array.of(0xfe)], 'config')), [0]);
+  });
+});

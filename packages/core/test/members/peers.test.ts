@@ -1,0 +1,81 @@
+/** Tests which addresses a member uses to connect to the other members. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { PeerAddress } from '@quorate/io';
+import { EMPTY_CONFIG } from '@quorate/raft';
+import { Directory } from '../../src/members/directory.js';
+import { Peers } from '../../src/members/peers.js';
+
+const config = { ...EMPTY_CONFIG, voters: [1, 2, 3] };
+
+function peersOf(directory: Directory): { peers: Peers; dialled: () => readonly PeerAddress[] } {
+  let dialled: readonly PeerAddress[] = [];
+  const network = {
+    setPeers: (given: readonly PeerAddress[]) => void (dialled = given),
+    send: () => {},
+    flush: () => {},
+  };
+  const peers = new Peers(1, { network, clock: { nowMs: () => 0 } }, [], 10);
+  peers.update(directory, config, 0);
+  return { peers, dialled: () => dialled };
+}
+
+function directoryAt(place: string): Directory {
+  const members = [1, 2, 3].map((id) => ({
+    id,
+    name: `n${id}`,
+    peerAddress: `${place}:${id}`,
+    clientAddress: '',
+    instance: '',
+    promoteWhenCaughtUp: false,
+  }));
+  return Directory.of(members);
+}
+
+describe('a member that has introduced itself', () => {
+  const here = { id: 2, address: 'here:2' };
+
+  it('is dialled at that address, although the log still contains its earlier ones', () => {
+    const { peers, dialled } = peersOf(directoryAt('first'));
+    peers.introduced({ peer: here, version: 1, mark: undefined });
+    peers.update(directoryAt('second'), config, 0);
+    assert.deepEqual(dialled()[0], here);
+  });
+
+  it('is dialled elsewhere when its address is changed', () => {
+    const { peers, dialled } = peersOf(directoryAt('here'));
+    peers.introduced({ peer: here, version: 1, mark: undefined });
+    peers.update(directoryAt('there'), config, 0);
+    assert.deepEqual(dialled()[0], { id: 2, address: 'there:2' });
+  });
+});
+
+describe('a member whose address others have reported', () => {
+  it('is dialled there if it is silent', () => {
+    const directory = directoryAt('host');
+    const { peers, dialled } = peersOf(directory);
+    peers.introduced({ peer: { id: 2, address: 'host:2' }, version: 1, mark: undefined });
+    const said = [2, 3, 4].map((id) => ({ id, address: `moved:${id}` }));
+    assert.deepEqual(
+      said.map((peer) => peers.located(peer)),
+      [false, true, true],
+    );
+    peers.update(directory, config, 0);
+    assert.deepEqual(dialled(), [
+      { id: 2, address: 'host:2' },
+      { id: 3, address: 'moved:3' },
+      { id: 4, address: 'moved:4' },
+    ]);
+  });
+
+  it('is dialled by a new member whose log contains no members yet', () => {
+    const { peers, dialled } = peersOf(new Directory());
+    const said = [1, 2].map((id) => ({ id, address: `host:${id}` }));
+    assert.deepEqual(
+      said.map((peer) => peers.located(peer)),
+      [false, true],
+    );
+    peers.update(new Directory(), config, 0);
+    assert.deepEqual(dialled(), [{ id: 2, address: 'host:2' }]);
+  });
+});

@@ -1,0 +1,196 @@
+/** Tests that a caller is judged on the state that answers, also at a member that lags or has just started. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { type Caller, UserDoor } from '@quorate/replica';
+import { ReplicaDoor } from '@quorate/replica/internal';
+import { type AuthChange, type Command, putOf, SYSTEM } from '@quorate/store';
+import type { Result } from '../../src/common/failure.js';
+import { ClientGate, type Purpose } from '../../src/requests/client-gate.js';
+import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+const ENABLE: AuthChange = { change: 'enable', tokenKey: Uint8Array.of(1) };
+const ROTATE: AuthChange = { change: 'rotate-key', tokenKey: Uint8Array.of(2) };
+const PUT = putOf('key', Uint8Array.of(1));
+
+function doorOf({ id, replica }: VirtualMember): ReplicaDoor {
+  assert.ok(replica !== undefined);
+  return new ReplicaDoor(replica, { clusterId: 1, memberId: id, faulted: assert.ifError });
+}
+
+/** Three members. The functions run the cluster until the call has ended, and return `ok` or the code of its error. */
+class Trio {
+  readonly cluster = new VirtualCluster(3);
+  readonly follower: VirtualMember;
+
+  constructor(administrators: readonly string[] = ['root', 'anna']) {
+    this.cluster.until(() => this.cluster.members.every(({ store }) => store.clusterVersion >= 4));
+    this.follower = this.cluster.followers[0] ?? assert.fail();
+    for (const user of administrators) {
+      this.change({ change: 'add-user', user, passwordHash: 'x' });
+      this.change({ change: 'grant-role', user, role: 'root' });
+    }
+    this.cluster.catchUp();
+  }
+
+  outcome(ask: (done: (result: Result<unknown>) => void) => void): string | undefined {
+    let outcome: string | undefined;
+    ask((result) => {
+      outcome = result.ok ? ((result.value as { code?: string } | undefined)?.code ?? 'ok') : result.code;
+    });
+    this.cluster.until(() => outcome !== undefined);
+    return outcome;
+  }
+
+  change(change: AuthChange): void {
+    const owner = new UserDoor(doorOf(this.cluster.theLeader), SYSTEM);
+    const command = { operation: { kind: 'auth', ...change }, limits: undefined } as const;
+    assert.equal(
+      this.outcome((done) => owner.execute(command, done)),
+      'ok',
+    );
+  }
+
+  /** Makes changes that the follower has not applied when the function returns. */
+  changeUnseen(...changes: readonly AuthChange[]): void {
+    const { auth } = this.follower.store;
+    const others = this.cluster.members.filter((member) => member !== this.follower).map(({ id }) => id);
+    this.cluster.network.partition([[this.follower.id], others]);
+    for (const change of changes) this.change(change);
+    this.cluster.network.heal();
+    assert.equal(this.follower.store.auth, auth);
+  }
+
+  /** Logs anna in on the follower's state. */
+  annasDoor(): UserDoor {
+    const { users, tokenKey } = this.follower.store.auth;
+    const { passwordRevision } = users.get('anna') ?? assert.fail();
+    const caller: Caller = { user: 'anna', revision: undefined, passwordRevision, tokenKey };
+    return new UserDoor(doorOf(this.follower), caller);
+  }
+
+  execute(door: UserDoor, operation: Command['operation']): string | undefined {
+    return this.outcome((done) => door.execute({ operation, limits: undefined }, done));
+  }
+
+  /** Restarts the follower without a majority, and returns the purposes for which its gate lets a call pass. */
+  passedAlone(): readonly Purpose[] {
+    this.cluster.catchUp();
+    this.cluster.run(200);
+    for (const member of this.cluster.members) member.kill();
+    this.follower.start();
+    this.cluster.until(() => this.follower.replica !== undefined);
+    const gate = new ClientGate(doorOf(this.follower));
+    return (['data', 'status', 'backup', 'local-backup'] as const).filter(
+      (purpose) => this.outcome((done) => gate.pass(purpose, done)) === 'ok',
+    );
+  }
+}
+
+describe('a member that lags', () => {
+  it('applies no anonymous write after authentication was enabled', () => {
+    const trio = new Trio();
+    trio.changeUnseen(ENABLE);
+    assert.equal(trio.execute(new UserDoor(doorOf(trio.follower), undefined), PUT), 'user-empty');
+  });
+
+  const ENDS_OF_A_LOGIN: Readonly<Record<string, readonly AuthChange[]>> = {
+    'a new password': [{ change: 'change-password', user: 'anna', passwordHash: 'y' }],
+    'a new key for tokens': [ROTATE],
+  };
+  for (const [name, changes] of Object.entries(ENDS_OF_A_LOGIN)) {
+    it(`carries nothing out for a login that ${name} has ended`, () => {
+      const asks: readonly ((trio: Trio, door: UserDoor) => string | undefined)[] = [
+        (trio, door) => trio.execute(door, PUT),
+        (trio, door) => trio.execute(door, { kind: 'auth', change: 'add-role', role: 'new' }),
+        (trio, door) => trio.outcome((done) => door.vouch(done)),
+      ];
+      const outcomes = asks.map((ask) => {
+        const trio = new Trio();
+        trio.change(ENABLE);
+        trio.cluster.catchUp();
+        const door = trio.annasDoor();
+        trio.changeUnseen(...changes);
+        return ask(trio, door);
+      });
+      assert.deepEqual(outcomes, ['auth-old', 'auth-old', 'permission-denied']);
+    });
+  }
+});
+
+describe('the leader', () => {
+  it('judges the caller of a membership change that another member forwards', () => {
+    const trio = new Trio(['root', 'anna', 'ben']);
+    trio.change(ENABLE);
+    const { revision } = trio.cluster.theLeader.store.auth;
+    trio.change({ change: 'delete-user', user: 'anna' });
+    trio.change({ change: 'change-password', user: 'ben', passwordHash: 'y' });
+    const { id } = trio.cluster.theLeader;
+    const outcomes = ['', 'anna', 'ben', 'root'].map((user) =>
+      trio.outcome((done) =>
+        trio.follower.replica?.administer({ kind: 'promote', id, caller: { user, revision } }, done),
+      ),
+    );
+    assert.deepEqual(outcomes, ['permission-denied', 'permission-denied', 'permission-denied', 'ok']);
+  });
+});
+
+describe('a cluster at version 3', () => {
+  it('refuses to rotate the key for tokens', () => {
+    const cluster = new VirtualCluster(3, { versions: { lowest: 1, highest: 3 } });
+    const asked = cluster.theLeader.execute({ kind: 'auth', ...ROTATE });
+    cluster.until(() => asked.result !== undefined);
+    assert.match(asked.result?.ok === false ? asked.result.message : '', /needs cluster version 4/u);
+  });
+});
+
+describe('the gate for clients', () => {
+  it('opens when the member has caught up, and stays open without a majority', () => {
+    const trio = new Trio();
+    trio.changeUnseen(ENABLE);
+    const gate = new ClientGate(doorOf(trio.follower));
+    assert.equal(gate.isOpen, false);
+    assert.equal(
+      trio.outcome((done) => gate.pass('data', done)),
+      'ok',
+    );
+    assert.equal(trio.follower.store.auth.isEnabled, true);
+    trio.cluster.network.partition([[trio.follower.id]]);
+    trio.cluster.until(() => trio.follower.replica?.raft.leader === 0);
+    assert.equal(gate.isOpen, true);
+  });
+
+  it('refuses a waiting call if the member has begun to give way meanwhile', () => {
+    const trio = new Trio();
+    trio.changeUnseen(ENABLE);
+    let isYielding = false;
+    const gate = new ClientGate(doorOf(trio.follower), { isYielding: () => isYielding });
+    const outcome = trio.outcome((done) => {
+      gate.pass('data', done);
+      isYielding = true;
+    });
+    assert.equal(outcome, 'no-leader');
+  });
+
+  it('waits for authentication if that is required', () => {
+    const trio = new Trio();
+    const gate = new ClientGate(doorOf(trio.follower), { isAuthRequired: true });
+    assert.equal(
+      trio.outcome((done) => gate.pass('backup', done)),
+      'no-leader',
+    );
+    trio.change(ENABLE);
+    assert.equal(
+      trio.outcome((done) => gate.pass('data', done)),
+      'ok',
+    );
+  });
+
+  it('lets a lone survivor be backed up, unless it may have missed `auth enable`', () => {
+    const guarded = new Trio();
+    guarded.change(ENABLE);
+    guarded.change({ change: 'add-role', role: 'later' });
+    assert.deepEqual(guarded.passedAlone(), ['status', 'backup', 'local-backup']);
+    assert.deepEqual(new Trio([]).passedAlone(), ['status', 'local-backup']);
+    assert.deepEqual(new Trio().passedAlone(), ['status']);
+  });
+});

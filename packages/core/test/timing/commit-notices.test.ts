@@ -1,0 +1,84 @@
+/** Tests when a commit notice (an append that carries only the commit index) is delayed, dropped or sent. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { AppendMessage, Message } from '@quorate/raft';
+import { CommitNotices } from '../../src/timing/commit-notices.js';
+import { HEARTBEAT_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+
+function notice(to: number, commit: number): AppendMessage {
+  return { type: 'append', from: 1, to, term: 3, previousIndex: commit, previousTerm: 3, entries: [], commit };
+}
+
+function collecting(): { readonly notices: CommitNotices; readonly sent: Message[] } {
+  const sent: Message[] = [];
+  return { notices: new CommitNotices((message) => void sent.push(message)), sent };
+}
+
+test('a notice is sent at the second call of sendOld(), and only the latest one for each member', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.postpone(notice(2, 6));
+  assert.equal(notices.sendOld(), true);
+  assert.deepEqual(sent, []);
+  assert.equal(notices.sendOld(), false);
+  assert.deepEqual(sent, [notice(2, 6), notice(3, 5)]);
+});
+
+test('a notice that is replaced between two calls waits for two more', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.sendOld();
+  notices.postpone(notice(2, 6));
+  assert.equal(notices.sendOld(), true);
+  assert.deepEqual(sent, []);
+  notices.sendOld();
+  assert.deepEqual(sent, [notice(2, 6)]);
+});
+
+test('another message to a member drops its notice, and a response sends it first', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.supersede(2);
+  notices.sendTo(2);
+  notices.sendTo(3);
+  assert.deepEqual(sent, [notice(3, 5)]);
+  assert.equal(notices.sendOld(), false);
+});
+
+test('a former leader sends all notices', () => {
+  const { notices, sent } = collecting();
+  notices.postpone(notice(2, 5));
+  notices.postpone(notice(3, 5));
+  notices.sendAll();
+  assert.deepEqual(
+    sent.map(({ to }) => to),
+    [2, 3],
+  );
+});
+
+test('followers get the last commit index without another write, long before the next heartbeat', () => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  cluster.catchUp();
+  leader.put('a', '1');
+  const index = leader.replica?.state.appliedIndex ?? Number.NaN;
+  const waitedMs = cluster.until(() => cluster.members.every(({ replica }) => replica?.state.appliedIndex === index));
+  assert.ok(waitedMs < HEARTBEAT_MS / 2, `${waitedMs} ms`);
+});
+
+test('a read at a follower does not wait for the pause: the notice is sent before the response', () => {
+  const cluster = new VirtualCluster(3);
+  const leader = cluster.theLeader;
+  const [follower] = cluster.followers as [VirtualMember, VirtualMember];
+  cluster.catchUp();
+  leader.put('a', '1');
+  const index = leader.replica?.state.appliedIndex ?? Number.NaN;
+  let isServed = false;
+  follower.replica?.read(() => {
+    isServed = true;
+    assert.ok((follower.replica?.state.appliedIndex ?? 0) >= index);
+  });
+  cluster.until(() => isServed);
+});

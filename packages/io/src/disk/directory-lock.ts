@@ -1,0 +1,228 @@
+/**
+ * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
+ *
+ * A process first takes a kernel lock and writes its own lock file, called a claim (directory-claim.ts). The process then checks all other
+ * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
+ *
+ * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
+ *
+ * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
+ * those machines that it is alive, the holder regularly updates its claim's mtime (ownership/ownership.ts). Another machine may revoke
+ * the claim only after `stillMs` without such a renewal (ownership/takeover.ts).
+ *
+ * A holder whose claim is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
+ */
+import { randomInt } from 'node:crypto';
+import { realpathSync, statSync } from 'node:fs';
+import path from 'node:path';
+import { wakeful } from '@quorate/api/common/wakeful-clock';
+import { DiskError } from '../interfaces/disk.js';
+import { HeldDirectory, type Ownership } from '../ownership/ownership.js';
+import { Takeover } from '../ownership/takeover.js';
+import { nodeLoop } from '../system/event-loop.js';
+import { systemClock } from '../system/system.js';
+import { later } from '../system/timers.js';
+import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
+import { FormerHolders } from './former-holder.js';
+import { OwnClaim } from './own-claim.js';
+
+export interface DirectoryLock extends Ownership {
+  /** Name of the lock file, whose mtime changes with each renewal. */
+  readonly file: string;
+  /** True once a renewal has found the lock file gone. */
+  readonly isLost: boolean;
+  /** Releases the directory. A second call does nothing. */
+  release(): void;
+}
+
+export interface DirectoryLockOptions {
+  /** Called once if the lock file is gone. The caller must then stop using the directory. */
+  readonly lost?: (error: DiskError) => void;
+  /**
+   * Milliseconds to wait when this process cannot tell whether the directory's owner is alive. If the owner does not renew its lock file in
+   * that time, this process takes over the directory. Default: 10 s.
+   */
+  readonly stillMs?: number;
+  /** Announces in the lock file that other processes can attach to this process's member. */
+  readonly mayAttach?: boolean;
+}
+
+/** The error for a directory that another member has locked. */
+export class DirectoryInUse extends DiskError {
+  /** True if the directory's owner runs on this machine, and may be about to accept processes that attach. */
+  readonly mayAttach: boolean;
+  /** The mtime of the owner's lock file, which changes while the owner runs. */
+  renewedMs: number | undefined;
+
+  constructor(folder: string, detail: string, mayAttach: boolean) {
+    super('denied', 'lock', folder, detail);
+    this.mayAttach = mayAttach;
+  }
+}
+
+const STILL_MS = 10_000;
+const LOOK_MS = 250;
+/** Share of `stillMs` after which a wait is explained. A live owner has renewed its lock file by then. */
+const SILENT_SHARE = 0.2;
+/**
+ * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
+ * together can both fail to get the lock.
+ */
+const ATTEMPTS = 3;
+const PAUSE_MS_MAX = 150;
+/**
+ * Milliseconds for which a holder without a lock file stands still before it reports the loss. A test may be removing the parent directory
+ * too, and that removal would fail if the member saved its backup there meanwhile.
+ */
+const LOSS_PAUSE_MS = 500;
+
+/** Locks an existing directory. If the directory is in use, rejects with a DirectoryInUse that names the process using it. */
+export async function lockDirectory(root: string, options: DirectoryLockOptions = {}): Promise<DirectoryLock> {
+  const folder = realpathSync(root);
+  for (let attempt = 1; ; attempt += 1) {
+    let lock: ClaimedDirectory | undefined;
+    try {
+      // Look before claiming, because a claim without a chance could still make another process give up.
+      await refuseLiving(folder, claimsIn(folder), ownClaim(folder, false));
+      lock = new ClaimedDirectory(folder, await OwnClaim.write(folder, options.mayAttach === true), options);
+      await lock.refuseOthers(options.stillMs ?? STILL_MS);
+      return lock;
+    } catch (error) {
+      lock?.release();
+      if (!(error instanceof DirectoryInUse) || attempt === ATTEMPTS) throw error;
+    }
+    await pause(randomInt(PAUSE_MS_MAX));
+  }
+}
+
+class ClaimedDirectory implements DirectoryLock {
+  readonly #folder: string;
+  readonly #held: HeldDirectory;
+  readonly #own: OwnClaim;
+  isLost = false;
+  #isReleased = false;
+
+  constructor(folder: string, own: OwnClaim, { lost = () => {}, stillMs = STILL_MS }: DirectoryLockOptions) {
+    this.#folder = folder;
+    this.#own = own;
+    this.#held = new HeldDirectory({
+      clock: { nowMs: wakeful(systemClock) },
+      loop: nodeLoop,
+      stillMs,
+      renew: (done) => this.#renew(done),
+      lost,
+    });
+    own.watch(() => this.confirm(() => {}));
+  }
+
+  get file(): string {
+    return this.#own.name;
+  }
+
+  get isDoubtful(): boolean {
+    return this.isLost || this.#held.isDoubtful;
+  }
+
+  confirm(done: (error: DiskError | undefined) => void): void {
+    this.#held.confirm(done);
+  }
+
+  release(): void {
+    if (this.#isReleased) return;
+    this.#isReleased = true;
+    this.#held.release();
+    this.#own.release();
+  }
+
+  #renew(done: (error: DiskError | undefined) => void): void {
+    this.#own.renew((error) => {
+      if (error?.code !== 'not-found' || this.#isReleased) return done(error);
+      this.isLost = true;
+      later(() => done(error), LOSS_PAUSE_MS);
+    });
+  }
+
+  /**
+   * Removes stale lock files, and throws if another live process is using the directory. If it is unknown whether a lock file's owner is
+   * alive, waits up to `stillMs` to see whether the owner renews the file.
+   */
+  async refuseOthers(stillMs: number): Promise<void> {
+    const others = claimsIn(this.#folder).filter((name) => name !== this.file);
+    const unknown = await refuseLiving(this.#folder, others, this.#own.claim);
+    const former = new FormerHolders(this.#folder, this.file);
+    if (unknown.length > 0) await this.#takeFrom(former, unknown, stillMs);
+    await former.shutOut(() => this.#confirmed());
+    for (const name of others) removeClaim(this.#folder, name);
+  }
+
+  /** Rejects if another process has taken the directory. */
+  #confirmed(): Promise<void> {
+    return new Promise((resolve, reject) => {
+      this.confirm((error) => (error === undefined ? resolve() : reject(error)));
+    });
+  }
+
+  /**
+   * Takes the directory from other processes: revokes their lock files if none is renewed within `stillMs`. If a file is renewed during
+   * that wait, its owner is alive, and this method throws at once.
+   */
+  async #takeFrom(former: FormerHolders, names: readonly string[], stillMs: number): Promise<void> {
+    const takeover = new Takeover(former, names, stillMs, performance.now());
+    let explainAtMs = performance.now() + stillMs * SILENT_SHARE;
+    for (;;) {
+      const seen = takeover.look(performance.now());
+      if (seen === 'over') return;
+      if (seen !== undefined)
+        throw refusal(this.#folder, readClaim(this.#folder, seen.alive, this.#own.claim), this.#own.claim, false);
+      if (performance.now() >= explainAtMs) {
+        explainAtMs = Infinity;
+        for (const name of names) this.#explainWait(name, stillMs);
+      }
+      await pause(Math.min(LOOK_MS, stillMs));
+    }
+  }
+
+  #explainWait(name: string, stillMs: number): void {
+    const { pid, host = 'an unknown host' } = readClaim(this.#folder, name, this.#own.claim);
+    const reason = `the process with pid ${pid} on ${host} did not close it, and may still run on another machine`;
+    process.emitWarning(
+      `waiting ${stillMs / 1000} s for ${this.#folder}: ${reason} (this is ${this.#own.claim.host})`,
+      {
+        code: 'QUORATE_DIRECTORY',
+      },
+    );
+  }
+}
+
+/** Throws if a live process has one of the lock files. Returns those whose owners may be alive on another machine. */
+async function refuseLiving(folder: string, names: readonly string[], own: DirectoryClaim): Promise<readonly string[]> {
+  const unknown: string[] = [];
+  for (const name of names) {
+    const { state, claim } = await stateOf(folder, name, own);
+    if (state === 'alive') {
+      const inUse = refusal(folder, claim, own, claim.mayAttach === true);
+      inUse.renewedMs = statSync(path.join(folder, name), { throwIfNoEntry: false })?.mtimeMs;
+      throw inUse;
+    }
+    if (state === 'unknown') unknown.push(name);
+  }
+  return unknown;
+}
+
+function refusal(
+  folder: string,
+  { pid, startTime, host }: DirectoryClaim,
+  own: DirectoryClaim,
+  mayAttach: boolean,
+): DirectoryInUse {
+  const isThisProcess = pid === own.pid && startTime === own.startTime && (host ?? own.host) === own.host;
+  const where = host === undefined || host === own.host ? '' : ` on ${host}`;
+  const detail = isThisProcess
+    ? `already open in this process (pid ${pid})`
+    : `in use by the process with pid ${pid}${where}`;
+  return new DirectoryInUse(folder, detail, mayAttach);
+}
+
+function pause(delayMs: number): Promise<void> {
+  return new Promise((resolve) => void later(resolve, delayMs));
+}

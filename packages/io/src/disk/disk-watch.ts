@@ -1,0 +1,101 @@
+/**
+ * Notices a disk that hangs. FileDisk registers each operation here, and look() reports the oldest one once it has exceeded the timeout.
+ *
+ * An idle member writes nothing, and would learn of a dead disk only when it is needed. So look() asks for a probe when no operation has
+ * ended for a while.
+ */
+import type { Clock } from '../interfaces/clock.js';
+import type { Tracer } from '../interfaces/trace.js';
+
+/** Operations that pause between their steps on purpose. If the disk hangs under one of them, the probe hangs too. */
+const PACED: ReadonlySet<string> = new Set(['create', 'remove']);
+/** Milliseconds between two reports of the same hang. */
+const REPEAT_MS = 60_000;
+
+export interface PendingDiskOperation {
+  readonly operation: string;
+  readonly file: string;
+  readonly begunMs: number;
+  /** Whether an earlier look has seen the operation. The first look after a pause of the process finds every operation old. */
+  isSeen: boolean;
+}
+
+export interface DiskWatchOptions {
+  readonly directory: string;
+  readonly timeoutMs: number;
+  readonly trace: Tracer;
+  /** Begins an operation that needs the disk. */
+  probe(): void;
+}
+
+export class DiskWatch {
+  readonly #clock: Clock;
+  /** The operations in flight, the oldest first. There are rarely more than two. */
+  readonly #running: PendingDiskOperation[] = [];
+  #options: DiskWatchOptions | undefined;
+  #endedMs: number;
+  #hung: PendingDiskOperation | undefined;
+  #reportedMs = 0;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+    this.#endedMs = clock.nowMs();
+  }
+
+  /** Nothing is reported before this call. The caller must then call look() several times per timeout. */
+  start(options: DiskWatchOptions): void {
+    this.#options = options;
+  }
+
+  /** The operation that hangs, if any. */
+  get hang(): { readonly operation: string; readonly milliseconds: number } | undefined {
+    const hung = this.#hung;
+    return hung && { operation: hung.operation, milliseconds: Math.round(this.#clock.nowMs() - hung.begunMs) };
+  }
+
+  begin(operation: string, file: string): PendingDiskOperation | undefined {
+    if (PACED.has(operation)) return undefined;
+    const begun = { operation, file, begunMs: this.#clock.nowMs(), isSeen: false };
+    this.#running.push(begun);
+    return begun;
+  }
+
+  end(ended: PendingDiskOperation | undefined): void {
+    if (ended === undefined) return;
+    const at = this.#running.indexOf(ended);
+    this.#running.copyWithin(at, at + 1).pop();
+    this.#endedMs = this.#clock.nowMs();
+    if (ended !== this.#hung) return;
+    const timeoutMs = this.#options?.timeoutMs ?? 0;
+    this.#hung = this.#running.find(({ begunMs }) => this.#endedMs - begunMs >= timeoutMs);
+    if (this.#hung === undefined) this.#report('disk-recovered', ended);
+  }
+
+  /** Call this after the main thread itself has waited for the operation that began last. No look could run meanwhile. */
+  blocked(milliseconds: number): void {
+    if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY)) this.#hung ??= this.#running.at(-1);
+  }
+
+  look(): void {
+    if (this.#options === undefined) return;
+    const { timeoutMs } = this.#options;
+    const nowMs = this.#clock.nowMs();
+    const [oldest] = this.#running;
+    if (oldest === undefined) {
+      if (nowMs - this.#endedMs >= timeoutMs / 2) this.#options.probe();
+      return;
+    }
+    const isDue = this.#hung === undefined || nowMs - this.#reportedMs >= REPEAT_MS;
+    if (oldest.isSeen && nowMs - oldest.begunMs >= timeoutMs && isDue) {
+      this.#hung = oldest;
+      this.#reportedMs = nowMs;
+      this.#report('disk-hangs', oldest);
+    }
+    for (const running of this.#running) running.isSeen = true;
+  }
+
+  #report(event: 'disk-hangs' | 'disk-recovered', { operation, file, begunMs }: PendingDiskOperation): void {
+    const milliseconds = Math.round(this.#clock.nowMs() - begunMs);
+    this.#options?.trace.event(event, { directory: this.#options.directory, operation, file, milliseconds });
+  }
+}

@@ -1,0 +1,92 @@
+/**
+ * Maintains a member's claim to its data directory. The claim is a lock file, because on shared storage a kernel lock cannot keep other
+ * machines out.
+ *
+ * The member renews its claim periodically. Another process may take over the data directory only after `stillMs` without a renewal
+ * (takeover.ts), so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm
+ * that it still owns the data directory before doing anything else:
+ *
+ *     renewed ---- safe: half of stillMs ----> doubtful -- confirm() --> renewed: goes on
+ *                                                                    --> the claim is gone: halts
+ */
+import type { Clock } from '../interfaces/clock.js';
+import { DiskError } from '../interfaces/disk.js';
+import type { EventLoop, Timer } from '../interfaces/event-loop.js';
+
+export interface Ownership {
+  /**
+   * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of the
+   * takeover timeout (`stillMs`).
+   */
+  readonly isDoubtful: boolean;
+  /** Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot be checked. */
+  confirm(done: (error: DiskError | undefined) => void): void;
+}
+
+export interface OwnershipOptions {
+  readonly clock: Clock;
+  readonly loop: Pick<EventLoop, 'timer'>;
+  /** Another process may take over the data directory if the lock file is not renewed for this many milliseconds. */
+  readonly stillMs: number;
+  /** Touches the lock file to show that this process is alive. Fails with `not-found` if another process has revoked the lock. */
+  readonly renew: (done: (error: DiskError | undefined) => void) => void;
+  /** Called once if another process takes over the data directory. */
+  readonly lost: (error: DiskError) => void;
+}
+
+/**
+ * Number of lock file renewals per `stillMs`, the time without a renewal after which another process may take over the data directory. The
+ * member therefore keeps the data directory even if several renewals fail or are late.
+ */
+const RENEWALS = 10;
+
+export class HeldDirectory implements Ownership {
+  readonly #options: OwnershipOptions;
+  readonly #timer: Timer;
+  #renewedMs: number;
+  #loss: DiskError | undefined;
+  #isReleased = false;
+
+  /** `renewedMs` is the clock time at which the lock file was created. */
+  constructor(options: OwnershipOptions, renewedMs: number = options.clock.nowMs()) {
+    this.#options = options;
+    this.#renewedMs = renewedMs;
+    this.#timer = options.loop.timer(() => this.confirm(() => this.#renewLater()));
+    this.#renewLater();
+  }
+
+  get isDoubtful(): boolean {
+    const { clock, stillMs } = this.#options;
+    return this.#loss !== undefined || clock.nowMs() - this.#renewedMs > stillMs / 2;
+  }
+
+  confirm(done: (error: DiskError | undefined) => void): void {
+    if (this.#loss !== undefined || this.#isReleased) {
+      done(this.#loss);
+      return;
+    }
+    const begunMs = this.#options.clock.nowMs();
+    this.#options.renew((error) => {
+      if (error === undefined) this.#renewedMs = begunMs;
+      else if (error.code === 'not-found' && !this.#isReleased) this.#lose();
+      done(this.#loss ?? error);
+    });
+  }
+
+  release(): void {
+    this.#isReleased = true;
+    this.#timer.stop();
+  }
+
+  #renewLater(): void {
+    if (!this.#isReleased && this.#loss === undefined) this.#timer.start(this.#options.stillMs / RENEWALS);
+  }
+
+  #lose(): void {
+    if (this.#loss !== undefined) return;
+    const detail =
+      'this member has lost the directory: its claim is gone, so another process may use the directory now';
+    this.#loss = new DiskError('denied', 'lock', 'the data directory', detail);
+    this.#options.lost(this.#loss);
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Loads a port's certificate, key, CAs and revocation list, and reloads them when the files change. If the new files are unreadable or do
+ * not match, for example halfway through an update, the previous credentials stay in use.
+ */
+import type { X509Certificate } from 'node:crypto';
+import type { SecureContext, SecureContextOptions } from 'node:tls';
+import { isDeepStrictEqual } from 'node:util';
+import type { CertificatePurpose } from '@quorate/api/node/tls-files';
+import type { TlsOptions } from '../interfaces/tls-options.js';
+import { WatchedFiles } from '../system/watched-files.js';
+import { contentsOf, filesOf, type Material, materialOf } from './material.js';
+import type { Revocations } from './revocations.js';
+
+export interface TlsListener {
+  /** Called after changed files have been reloaded. */
+  changed?(): void;
+  /** Called when a reload fails. The previous credentials stay in use. */
+  refused?(error: Error): void;
+}
+
+/** Cache of loaded credentials, keyed by their JSON-encoded options. */
+const OPEN = new Map<string, TlsCredentials>();
+
+export class TlsCredentials {
+  readonly options: TlsOptions;
+  /** Number of failed reloads. */
+  reloadFailures = 0;
+  readonly #listeners = new Set<TlsListener>();
+  readonly #watched: WatchedFiles;
+  #loaded: Material;
+  #reloading: Promise<void> = Promise.resolve();
+  /** Message of the last reload error, kept to avoid reporting it twice. */
+  #problem = '';
+
+  #users = 0;
+
+  private constructor(options: TlsOptions, loaded: Material) {
+    this.options = options;
+    this.#loaded = loaded;
+    this.#watched = new WatchedFiles(filesOf(options), () => void this.reload());
+  }
+
+  /** Loads the credentials. Ports with identical options share one instance. Rejects with an Error that names the unusable file. */
+  static async load(options: TlsOptions): Promise<TlsCredentials> {
+    const key = JSON.stringify(options, Object.keys(options).toSorted());
+    const contents = OPEN.has(key) ? undefined : await contentsOf(options);
+    const credentials = OPEN.get(key) ?? new TlsCredentials(options, materialOf(options, contents ?? new Map()));
+    OPEN.set(key, credentials);
+    credentials.#users += 1;
+    return credentials;
+  }
+
+  /** Reloads the TLS files for every port in this process. */
+  static async reloadAll(): Promise<void> {
+    await Promise.all([...OPEN.values()].map((credentials) => credentials.reload()));
+  }
+
+  /** Secure context options for inbound connections. */
+  get server(): SecureContextOptions {
+    return this.#loaded.server;
+  }
+
+  /** Secure context options for outbound connections. */
+  get client(): SecureContextOptions {
+    return this.#loaded.client;
+  }
+
+  /** The secure context for outbound connections, cached because creating one is slow. */
+  get dialling(): SecureContext {
+    return this.#loaded.dialling;
+  }
+
+  /** The trusted CAs. If empty, the system's CAs are used. */
+  get authorities(): readonly X509Certificate[] {
+    return this.#loaded.authorities;
+  }
+
+  get revoked(): Revocations['revoked'] {
+    return this.#loaded.revocations.revoked;
+  }
+
+  /** The earliest expiry of the port's certificates and CAs, and the file that holds that certificate. */
+  get expiry(): Material['expiry'] {
+    return this.#loaded.expiry;
+  }
+
+  /** Time at which the loaded certificate revocation list is due to be replaced by a newer one, in milliseconds since 1970. */
+  get revocationsUntilMs(): number | undefined {
+    return this.#loaded.revocations.nextUpdateMs;
+  }
+
+  get requiresCertificate(): boolean {
+    return this.options.requireCertificate ?? this.options.caFile !== undefined;
+  }
+
+  /** Explains for which of the purposes others will refuse this port's certificate. */
+  unfitFor(...purposes: readonly CertificatePurpose[]): readonly string[] {
+    return purposes.flatMap((purpose) => this.#loaded.unfit[purpose] ?? []);
+  }
+
+  /** Subscribes `listener` to file changes. Returns a function that unsubscribes it. */
+  listen(listener: TlsListener): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  /** Reloads the files and never rejects. On failure, counts and reports the error and keeps the previous credentials. */
+  reload(): Promise<void> {
+    this.#reloading = this.#reloading.then(() => this.#reload());
+    return this.#reloading;
+  }
+
+  async #reload(): Promise<void> {
+    try {
+      const [before, contents] = [this.#loaded.contents, await contentsOf(this.options)];
+      const isSame = filesOf(this.options).every((file) => isDeepStrictEqual(before.get(file), contents.get(file)));
+      if (!isSame) {
+        this.#loaded = materialOf(this.options, contents);
+        for (const listener of this.#listeners) listener.changed?.();
+      }
+      this.#problem = '';
+    } catch (error) {
+      const { message } = error as Error;
+      if (message === this.#problem) return;
+      this.#problem = message;
+      this.reloadFailures += 1;
+      for (const listener of this.#listeners) listener.refused?.(error as Error);
+    }
+  }
+
+  /** Releases the credentials. Call close() once for each load(). */
+  close(): void {
+    this.#users -= 1;
+    if (this.#users > 0) return;
+    this.#watched.close();
+    for (const [key, credentials] of OPEN) if (credentials === this) OPEN.delete(key);
+  }
+}

@@ -1,0 +1,17 @@
+/** Certificates and revocation lists. Import this entry point lazily, because loading node:tls slows a start. */
+
+export { TlsAcceptor, type TlsAcceptorOptions } from './acceptor.js';
+export { CIPHER_SUITES } from './ciphers.js';
+export { TlsCredentials, type TlsListener } from './credentials.js';
+export { tlsReason } from './errors.js';
+export { type Expiry, watchExpiry } from './expiry.js';
+export {
+  CA_KEY_TYPES,
+  type CertificateRequest,
+  type KeyPair,
+  makeCertificate,
+  makeRevocationList,
+} from './make-certificate.js';
+export { RevocableConnections } from './revocable.js';
+export { type Revocation, readRevocations, revocationIdOf, serialOf } from './revocations.js';
+export { authoritiesOf, type Certified, judgeServer, REVOKED } from './rules.js';

@@ -1,0 +1,225 @@
+/** Tests the real disk adapter against other systems' behaviour, simulated by stubbing node:fs. */
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import fsPromises from 'node:fs/promises';
+import { syncBuiltinESMExports } from 'node:module';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { describe, test } from 'node:test';
+import { open } from '@quorate/replica';
+import { diskContract } from '@quorate/testkit/contracts/disk';
+import { FileDisk } from '../../src/disk/file-disk.js';
+import { makeFolder, missingFolders } from '../../src/disk/make-directory.js';
+import type { DiskDone, DiskError } from '../../src/interfaces/disk.js';
+
+type Callback = (error: Error | null | undefined, ...results: unknown[]) => void;
+type Call = (...parameters: unknown[]) => unknown;
+
+/** The node:fs functions that take a callback as their last argument. */
+const CALLS = ['close', 'fdatasync', 'fstat', 'fsync', 'ftruncate', 'open', 'rename', 'unlink', 'write', 'writev'];
+
+/** Replaces functions of node:fs, even in modules that have already imported them. Returns a function that restores the originals. */
+function replace(names: readonly string[], replacement: (original: Call, name: string) => Call): () => void {
+  const functions = fs as unknown as Record<string, Call>;
+  const originals = names.map((name) => [name, functions[name] as Call] as const);
+  for (const [name, original] of originals) functions[name] = replacement(original, name);
+  syncBuiltinESMExports();
+  return () => {
+    for (const [name, original] of originals) functions[name] = original;
+    syncBuiltinESMExports();
+  };
+}
+
+/** Returns a wrapper that makes the first `times` calls fail. */
+function failing(code: string, times: number): (original: Call) => Call {
+  let left = times;
+  return (original) =>
+    (...parameters) => {
+      left -= 1;
+      if (left < 0) return original(...parameters);
+      const done = parameters.at(-1) as Callback;
+      setImmediate(done, Object.assign(new Error(`${code}: as the system says`), { code }));
+      return undefined;
+    };
+}
+
+function temporaryFolder(): string {
+  return fs.mkdtempSync(path.join(tmpdir(), 'quorate-systems-'));
+}
+
+async function withFolder(run: (folder: string) => Promise<void>): Promise<void> {
+  const folder = temporaryFolder();
+  try {
+    await run(folder);
+  } finally {
+    fs.rmSync(folder, { recursive: true });
+  }
+}
+
+async function withDisk(run: (disk: FileDisk, folder: string) => Promise<void>): Promise<void> {
+  await withFolder(async (folder) => {
+    const disk = new FileDisk(folder);
+    await run(disk, folder);
+    await new Promise<void>((resolve) => disk.close(resolve));
+  });
+}
+
+function finish(operation: (done: DiskDone) => void): Promise<DiskError | undefined> {
+  return new Promise((resolve) => operation(resolve));
+}
+
+async function onWindows(run: () => Promise<void>): Promise<void> {
+  const platform = Object.getOwnPropertyDescriptor(process, 'platform') as PropertyDescriptor;
+  Object.defineProperty(process, 'platform', { value: 'win32' });
+  try {
+    await run();
+  } finally {
+    Object.defineProperty(process, 'platform', platform);
+  }
+}
+
+/** Makes a node:fs function report "no error" as Deno does: with undefined instead of null. */
+const withoutNull = (original: Call): Call => {
+  return (...parameters) => {
+    const done = parameters.at(-1) as Callback;
+    return original(...parameters.slice(0, -1), (error: Error | null, ...results: unknown[]) =>
+      done(error ?? undefined, ...results),
+    );
+  };
+};
+
+diskContract('files, without null for no error', async () => {
+  const restore = replace(CALLS, withoutNull);
+  const root = temporaryFolder();
+  const disk = new FileDisk(root);
+  return {
+    disk,
+    close: async () => {
+      await new Promise<void>((resolve) => disk.close(resolve));
+      restore();
+      fs.rmSync(root, { recursive: true });
+    },
+  };
+});
+
+describe('a disk on other systems', () => {
+  test('a member starts and writes if callbacks get undefined for no error', () =>
+    withFolder(async (dir) => {
+      const restore = replace(CALLS, withoutNull);
+      try {
+        const member = await open({ dir });
+        await member.kv.put('a', 'b');
+        await member.close();
+      } finally {
+        restore();
+      }
+    }));
+
+  test('on Windows, files that a virus scanner has open are renamed, opened and removed a moment later', () =>
+    onWindows(() =>
+      withDisk(async (disk) => {
+        for (const code of ['EPERM', 'EACCES', 'EBUSY']) {
+          const restore = replace(['open', 'rename', 'unlink'], (original) => failing(code, 2)(original));
+          try {
+            assert.equal(await finish((done) => disk.create('a', 0, done)), undefined);
+            assert.equal(await finish((done) => disk.rename('a', 'b', done)), undefined);
+            assert.equal(await finish((done) => disk.remove('b', done)), undefined);
+          } finally {
+            restore();
+          }
+        }
+      }),
+    ));
+
+  test('a short lack of file handles only delays an operation', () =>
+    withDisk(async (disk) => {
+      for (const code of ['EMFILE', 'ENFILE']) {
+        const restore = replace(['open'], (original) => failing(code, 2)(original));
+        try {
+          assert.equal(await finish((done) => disk.create('a', 0, done)), undefined);
+          assert.equal(await finish((done) => disk.syncDirectory('', done)), undefined);
+          assert.equal(await finish((done) => disk.remove('a', done)), undefined);
+        } finally {
+          restore();
+        }
+      }
+    }));
+
+  test('on other systems such an error is reported at once', () =>
+    withDisk(async (disk) => {
+      const restore = replace(['rename'], failing('EPERM', 1));
+      try {
+        await finish((done) => disk.create('a', 0, done));
+        assert.equal((await finish((done) => disk.rename('a', 'b', done)))?.code, 'denied');
+      } finally {
+        restore();
+      }
+    }));
+
+  test('an error names the file system that cannot make a directory durable, with advice', () =>
+    withFolder(async (dir) => {
+      const restore = replace(['fsync'], failing('EINVAL', Number.POSITIVE_INFINITY));
+      try {
+        await assert.rejects(open({ dir }), (error: Error) => {
+          assert.match(error.message, /the file system of \S+ cannot hold the log.*local disk.*EINVAL/);
+          assert.ok(error.message.includes(fs.realpathSync(dir)));
+          return true;
+        });
+      } finally {
+        restore();
+      }
+    }));
+
+  test('a directory on a missing drive is refused at once', async () => {
+    await assert.rejects(
+      missingFolders(
+        'Q:\\data\\one',
+        async () => false,
+        (one) => path.win32.dirname(one),
+      ),
+      {
+        message: 'Q:\\data\\one cannot be made: there is no Q:\\',
+      },
+    );
+  });
+
+  test('the parents of new directories are synced', () =>
+    withFolder(async (root) => {
+      const synced: string[] = [];
+      const promises = fsPromises as { open: typeof fsPromises.open };
+      const original = promises.open;
+      promises.open = async (file, ...rest) => {
+        const handle = await original(file, ...rest);
+        const sync = handle.sync.bind(handle);
+        handle.sync = async () => {
+          await sync();
+          synced.push(String(file));
+        };
+        return handle;
+      };
+      syncBuiltinESMExports();
+      try {
+        await makeFolder(path.join(root, 'a', 'b'));
+        assert.deepEqual(synced, [root, path.join(root, 'a')]);
+      } finally {
+        promises.open = original;
+        syncBuiltinESMExports();
+      }
+    }));
+
+  test('a removed file with another name keeps its content', () =>
+    withDisk(async (disk, folder) => {
+      const sizeBytes = 9 * 1024 * 1024;
+      assert.equal(await finish((done) => disk.create('log', sizeBytes, done)), undefined);
+      fs.linkSync(path.join(folder, 'log'), path.join(folder, 'backup'));
+      assert.equal(await finish((done) => disk.remove('log', done)), undefined);
+      // Wait until the disk adapter has finished with the removed file `log`. The adapter truncates removed files in the background, in
+      // order. So remove a second file, and wait for that file to shrink.
+      assert.equal(await finish((done) => disk.create('next', sizeBytes, done)), undefined);
+      const witness = fs.openSync(path.join(folder, 'next'), 'r');
+      assert.equal(await finish((done) => disk.remove('next', done)), undefined);
+      while (fs.fstatSync(witness).size === sizeBytes) await new Promise((resolve) => setTimeout(resolve, 10));
+      fs.closeSync(witness);
+      assert.equal(fs.statSync(path.join(folder, 'backup')).size, sizeBytes);
+    }));
+});

@@ -1,0 +1,119 @@
+/** Tests a member's lock on a data directory that several machines share, while another process tries to take the directory. */
+import assert from 'node:assert/strict';
+import { describe, test } from 'node:test';
+import { DiskError } from '../../src/interfaces/disk.js';
+import { HeldDirectory } from '../../src/ownership/ownership.js';
+import { type ForeignClaims, Takeover } from '../../src/ownership/takeover.js';
+
+const STILL_MS = 1_000;
+
+/** Simulates a process that holds the directory lock. The test controls its clock and its lock renewals. */
+class Held {
+  nowMs = 0;
+  isThere = true;
+  readonly lost: DiskError[] = [];
+  #wake = (): void => {};
+  readonly folder = new HeldDirectory({
+    clock: { nowMs: () => this.nowMs },
+    loop: {
+      timer: (run) => {
+        this.#wake = run;
+        return { start: () => {}, stop: () => {} };
+      },
+    },
+    stillMs: STILL_MS,
+    renew: (done) => done(this.isThere ? undefined : new DiskError('not-found', 'lock', 'a claim', 'gone')),
+    lost: (error) => this.lost.push(error),
+  });
+
+  renew(): void {
+    this.#wake();
+  }
+}
+
+class Claims implements ForeignClaims {
+  readonly signs = new Map([
+    ['a', '1'],
+    ['b', '1'],
+  ]);
+  readonly taken = new Map<string, string>();
+  onTake: (claim: string) => void = () => {};
+
+  signOf(claim: string): string | undefined {
+    return this.signs.get(claim);
+  }
+
+  take(claim: string): string | undefined {
+    this.onTake(claim);
+    const sign = this.signs.get(claim);
+    if (sign === undefined) return undefined;
+    this.signs.delete(claim);
+    this.taken.set(claim, sign);
+    return sign;
+  }
+
+  giveBack(claim: string): void {
+    this.signs.set(claim, this.taken.get(claim) ?? '');
+    this.taken.delete(claim);
+  }
+}
+
+describe('the holder of a shared directory', () => {
+  test('is in doubt when its claim was not renewed for half the time after which another process takes the directory', () => {
+    const held = new Held();
+    held.nowMs = STILL_MS / 2;
+    assert.equal(held.folder.isDoubtful, false);
+    held.nowMs += 1;
+    assert.equal(held.folder.isDoubtful, true);
+    held.renew();
+    assert.equal(held.folder.isDoubtful, false);
+  });
+
+  test('[D2] learns once that its claim is gone, and stays in doubt', () => {
+    const held = new Held();
+    held.isThere = false;
+    const answers: (string | undefined)[] = [];
+    held.folder.confirm((error) => answers.push(error?.code));
+    held.isThere = true;
+    held.folder.confirm((error) => answers.push(error?.code));
+    assert.deepEqual(answers, ['denied', 'denied']);
+    assert.equal(held.lost.length, 1);
+    assert.equal(held.folder.isDoubtful, true);
+  });
+});
+
+describe('a process that wants a shared directory', () => {
+  test('takes the claims when none has changed for long enough', () => {
+    const claims = new Claims();
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    assert.equal(takeover.look(STILL_MS - 1), undefined);
+    assert.equal(takeover.look(STILL_MS), 'over');
+    assert.deepEqual([...claims.taken.keys()], ['a', 'b']);
+  });
+
+  test('[D2] gives up when a claim changes', () => {
+    const claims = new Claims();
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    claims.signs.set('b', '2');
+    assert.deepEqual(takeover.look(1), { alive: 'b' });
+    assert.equal(claims.taken.size, 0);
+  });
+
+  test('[D2] gives every claim back if one was renewed at the last moment', () => {
+    const claims = new Claims();
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    claims.onTake = (claim) => {
+      if (claim === 'b') claims.signs.set('b', '2');
+    };
+    assert.deepEqual(takeover.look(STILL_MS), { alive: 'b' });
+    assert.deepEqual([...claims.signs.keys()], ['a', 'b']);
+  });
+
+  test('ignores a claim that its holder has released meanwhile', () => {
+    const claims = new Claims();
+    const takeover = new Takeover(claims, ['a', 'b'], STILL_MS, 0);
+    claims.signs.delete('a');
+    assert.equal(takeover.look(STILL_MS), 'over');
+    assert.deepEqual([...claims.taken.keys()], ['b']);
+  });
+});

@@ -1,0 +1,35 @@
+/** Gives the boot its access to the continuous backup. The code that reads a bucket is loaded only when an empty member needs it. */
+
+import type { Tracer } from '@quorate/io';
+import type { MemberSettings } from '../arguments/options.js';
+import type { StartOptions } from '../start/start.js';
+import type { LatestBackup } from './latest-backup.js';
+
+/** Returns undefined unless the member restores. `foundNothing` is called if the member goes on without a backup. */
+export function backupReader(
+  settings: Partial<Pick<MemberSettings, 'backup' | 'restore' | 'signal' | 'trace'>>,
+  trace: Tracer,
+  foundNothing?: () => void,
+): StartOptions['readBackup'] {
+  const { backup, restore = 'never', signal } = settings;
+  if (restore === 'never' || backup === undefined) return undefined;
+  // An application without a listener would otherwise wait in open() without a word.
+  const warn = (reason: string): void => {
+    if (settings.trace === undefined)
+      process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });
+  };
+  let latest: LatestBackup | undefined;
+  return async (isWhole) => {
+    const isRequired = restore === 'required';
+    latest ??= new (await import('./latest-backup.js')).LatestBackup({
+      backup,
+      isRequired,
+      trace,
+      warn,
+      signal,
+    });
+    const answer = await latest.read(isWhole);
+    if (answer.kind === 'empty') foundNothing?.();
+    return answer;
+  };
+}

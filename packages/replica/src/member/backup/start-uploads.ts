@@ -1,0 +1,74 @@
+/** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
+import { messageOf } from '@quorate/api/common/errors';
+import {
+  ContinuousBackup,
+  type ContinuousBackupOptions,
+  LastSeen,
+  openArchive,
+  UPLOAD_LIMITS,
+  type UploadSeams,
+} from '@quorate/backup';
+import type { BackupOptions } from '@quorate/backup/options';
+import type { Driver, Replica } from '@quorate/core';
+import type { Tracer } from '@quorate/io';
+import { invalidArgument } from '../arguments/kinds.js';
+
+type Self = Pick<ContinuousBackupOptions, 'clusterId' | 'memberId' | 'clusterVersionMax' | 'isUnrestored'>;
+
+export type StartBackup = (self: Self, seams: Omit<UploadSeams, 'archive'>, driver: Driver) => ContinuousBackup;
+
+/** Reads the keys and checks the settings, without a request to the bucket. `hasTrace` is true if the application listens to events. */
+export async function prepareBackup(
+  options: BackupOptions,
+  dataDirectory: string,
+  hasTrace: boolean,
+): Promise<StartBackup> {
+  const destination = options.url.replace(/\/+$/, '');
+  const lastSeen = new LastSeen(dataDirectory, destination);
+  let replica: Replica | undefined;
+  const lastGeneration = (): number | undefined => {
+    const place = replica?.state.directory.places.find(({ url }) => url === destination);
+    const { generation } = lastSeen.seen;
+    return place === undefined ? generation : Math.max(place.generation, generation ?? 0);
+  };
+  // The member's trace does not exist yet when the credentials are first read.
+  const early: string[] = [];
+  let warn = (warning: string): void => void early.push(warning);
+  const archive = await openArchive(options, { lastGeneration, warn: (warning) => warn(warning) }).catch(
+    (error: unknown) => {
+      throw invalidArgument(`backup: ${messageOf(error)}`);
+    },
+  );
+  const { url, intervalMs = UPLOAD_LIMITS.intervalMs, keepMs = UPLOAD_LIMITS.keepMs } = options;
+  return ({ clusterId, memberId, clusterVersionMax, isUnrestored }, seams, driver) => {
+    ({ replica } = driver);
+    const trace = hasTrace ? seams.trace : warningTrace(url);
+    warn = (warning) => trace.event('backup-warning', { warning });
+    for (const warning of early.splice(0)) warn(warning);
+    return new ContinuousBackup(
+      {
+        clusterId,
+        memberId,
+        clusterVersionMax,
+        isUnrestored,
+        url,
+        destination,
+        limits: { intervalMs, keepMs },
+      },
+      { ...seams, archive, lastSeen, trace },
+      driver,
+    );
+  };
+}
+
+/** Turns problems into warnings of the process, because a backup must not fail in silence. */
+function warningTrace(url: string): Tracer {
+  return {
+    event: (name, data) => {
+      const { problem, warning } = data as { readonly problem?: string; readonly warning?: string };
+      const text =
+        name === 'backup-incomplete' ? `the last writes were not uploaded: ${problem}` : (problem ?? warning);
+      if (text !== undefined) process.emitWarning(`backup to ${url}: ${text}`, { code: 'QUORATE_BACKUP' });
+    },
+  };
+}

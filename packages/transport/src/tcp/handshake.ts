@@ -1,0 +1,346 @@
+/**
+ * The handshake on a new connection. The dialling member sends a hello, and the accepting member sends a response. Both messages have this
+ * form:
+ *
+ * 4 bytes magic, u32 length, u32 CRC-32 of the body, body of at most HANDSHAKE_BYTES_MAX bytes
+ *
+ * The body starts with the highest protocol version that the sender supports. Since version 2, the lowest supported version follows. The
+ * layout of this prefix never changes, so any two members can find their highest common version. A version 1 member refuses newer hellos;
+ * the dialling member then retries with a version 1 hello (tcp/link.ts).
+ *
+ * A process that has not joined a cluster yet sends a membership query instead, and gets the peer's view of the cluster (tcp/query.ts).
+ * Members that have a join token prove it before the response or the view (tcp/proof.ts).
+ *
+ * Other clients, such as browsers, port scanners and members of other clusters, are refused after at most a few hundred bytes.
+ */
+
+import type { ByteReader } from '@quorate/common/byte-reader';
+import { readU32 } from '@quorate/common/integers';
+import { CHANNELS, type Channel } from '@quorate/io';
+import type { Platform } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import { MARKS_CODE } from '../wire/codes.js';
+import type { DirectoryMark } from '../wire/directory-ids.js';
+import { WireError } from '../wire/error.js';
+import { ADDRESS_CHARS_MAX, DIRECTORY_BYTES_MAX } from '../wire/limits.js';
+import type { ReplaceRequest } from '../wire/messages.js';
+import { frameReader, readShortString } from '../wire/reader.js';
+import { commonVersion, FIRST_VERSION, type VersionRange } from '../wire/versions.js';
+import { WireWriter } from '../wire/writer.js';
+import { asciiHost } from './ascii-host.js';
+
+/** The first handshake message, in which the dialling member identifies itself. */
+export interface Hello {
+  readonly speaks: VersionRange;
+  readonly clusterId: number;
+  readonly from: number;
+  readonly to: number;
+  readonly channel: Channel;
+  /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
+  readonly address: string;
+  /** The data directories that the dialling member knows (directory-marks.ts). Absent if there are none. */
+  readonly marks?: readonly DirectoryMark[];
+}
+
+/** Maximum number of marks in a hello, whose size is limited. */
+export const HELLO_MARKS_MAX = 9;
+
+/**
+ * Why a connection was refused. `other-member` means that the address belongs to a different member than the one dialled.
+ * NetworkInput.refused() describes the other reasons.
+ */
+export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'removed';
+
+export interface HandshakeAnswer {
+  readonly speaks: VersionRange;
+  /** Id of the answering member. */
+  readonly from: number;
+  readonly refusal: RefusalReason | undefined;
+}
+
+/** Maximum body size of a handshake message, in every protocol version. */
+export const HANDSHAKE_BYTES_MAX = 512;
+
+const ENVELOPE_BYTES = 12;
+/** Refusal reasons, indexed by their wire code. Code 0 means that the connection was accepted. */
+const REFUSALS: readonly (RefusalReason | undefined)[] = [
+  undefined,
+  'version',
+  'other-cluster',
+  'other-member',
+  'removed',
+];
+
+/** Format version of membership queries and their responses. Adding JSON fields does not require a new version. */
+const QUERY_VERSION = 1;
+/** Format version of a query that asks for a new member id. A release that does not know it gives an empty response. */
+const REPLACEMENT_VERSION = 2;
+
+/** The request of a member that is being repaired (member/repair/new-id.ts). */
+export interface ReplacementRequest extends ReplaceRequest {
+  readonly clusterId: number;
+}
+
+/** A number asks for the peer's view, and is the sender's prospective member id, or 0 if unknown. */
+export type Query = number | ReplacementRequest;
+
+export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
+
+export interface HandshakeMessage {
+  readonly side: HandshakeSide;
+  readonly body: Uint8Array;
+  /** The bytes that arrived after the message. */
+  readonly rest: Uint8Array;
+}
+
+interface Kind {
+  readonly magic: readonly number[];
+  readonly bytesMax: number;
+}
+
+function kind(magic: string, bytesMax = HANDSHAKE_BYTES_MAX): Kind {
+  return { magic: [...Buffer.from(magic, 'latin1')], bytesMax };
+}
+
+const SIDES: Readonly<Record<HandshakeSide, Kind>> = {
+  hello: kind('QRT1'),
+  answer: kind('QRT2'),
+  query: kind('QRT3'),
+  view: kind('QRT4', DIRECTORY_BYTES_MAX),
+  challenge: kind('QRT5'),
+  proof: kind('QRT6'),
+  confirmation: kind('QRT7'),
+};
+
+/** Returns a member's address in a form that a handshake message can carry, or '' if the address has no such form. */
+export function helloAddress(address: string): string {
+  const ascii = address.replace(/^[^[:]+/, asciiHost);
+  return ascii.length <= ADDRESS_CHARS_MAX && !/[\u0100-\uffff]|^:/.test(ascii) ? ascii : '';
+}
+
+/** Throws a RangeError if a field is longer than allowed. */
+export function encodeHello(platform: Platform, hello: Hello): Uint8Array {
+  const writer = new WireWriter(platform);
+  writeVersions(writer, hello.speaks);
+  writer.varint(hello.clusterId);
+  writer.varint(hello.from);
+  writer.varint(hello.to);
+  writer.u8(CHANNELS.indexOf(hello.channel));
+  writer.shortString(hello.address, ADDRESS_CHARS_MAX);
+  if (hello.speaks.highest >= SINCE.directoryMarks)
+    writeMarks(writer, hello.marks?.slice(0, HELLO_MARKS_MAX) ?? [], hello.speaks.highest);
+  return envelope(platform, 'hello', writer.take());
+}
+
+/**
+ * Decodes the dialling member's handshake message. Throws a WireError if the message is malformed.
+ *
+ * `own` is this member's range of protocol versions. If the peer supports none of those versions, the result contains only the peer's
+ * range.
+ */
+export function decodeHello(
+  platform: Platform,
+  body: Uint8Array,
+  own: VersionRange,
+): Hello | { readonly speaks: VersionRange } {
+  const reader = frameReader(body);
+  const speaks = readVersions(reader);
+  if (commonVersion(own, speaks) === undefined) return { speaks };
+  const clusterId = reader.varint();
+  const from = reader.varint();
+  const to = reader.varint();
+  if (from === 0) throw new WireError('member 0 says hello');
+  const channel = CHANNELS[reader.byte()];
+  if (channel === undefined) throw new WireError('no such channel');
+  const address = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'address');
+  const marks = speaks.highest >= SINCE.directoryMarks ? readMarks(reader, speaks.highest) : [];
+  endOf(reader, speaks);
+  return { speaks, clusterId, from, to, channel, address, ...(marks.length > 0 && { marks }) };
+}
+
+function writeMarks(writer: WireWriter, marks: readonly DirectoryMark[], version: number): void {
+  writer.varint(marks.length);
+  for (const { id, mark } of marks) {
+    writer.varint(id);
+    writer.u32(mark);
+  }
+  if (version >= SINCE.directoryMarkUpdates) for (const { listedAt = 0 } of marks) writer.varint(listedAt);
+}
+
+function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[] {
+  const length = reader.count(5, 'data directories');
+  const marks = Array.from({ length }, () => ({ id: reader.varint(), mark: reader.u32() }));
+  if (version < SINCE.directoryMarkUpdates || reader.remaining === 0) return marks;
+  return marks.map(({ id, mark }) => {
+    const listedAt = reader.varint();
+    return listedAt === 0 ? { id, mark } : { id, mark, listedAt };
+  });
+}
+
+/** Encodes the payload of a frame that replaces the marks of the connection's hello. */
+export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
+  const writer = new WireWriter(platform);
+  writer.u8(MARKS_CODE);
+  writeMarks(writer, marks, SINCE.directoryMarkUpdates);
+  return writer.take();
+}
+
+/** Returns undefined for any other frame. Throws a WireError if the frame is malformed. */
+export function decodeMarksFrame(frame: Uint8Array): readonly DirectoryMark[] | undefined {
+  if (frame[0] !== MARKS_CODE) return undefined;
+  const reader = frameReader(frame.subarray(1));
+  const marks = readMarks(reader, SINCE.directoryMarkUpdates);
+  reader.finish();
+  return marks;
+}
+
+export function encodeAnswer(platform: Platform, answer: HandshakeAnswer): Uint8Array {
+  const writer = new WireWriter(platform);
+  writeVersions(writer, answer.speaks);
+  writer.varint(answer.from);
+  writer.u8(REFUSALS.indexOf(answer.refusal));
+  return envelope(platform, 'answer', writer.take());
+}
+
+/** Throws a WireError if the body is malformed. */
+export function decodeAnswer(body: Uint8Array): HandshakeAnswer {
+  const reader = frameReader(body);
+  const speaks = readVersions(reader);
+  const from = reader.varint();
+  const code = reader.byte();
+  if (code >= REFUSALS.length) throw new WireError(`no refusal has the code ${code}`);
+  endOf(reader, speaks);
+  return { speaks, from, refusal: REFUSALS[code] };
+}
+
+/** Returns the versions that the body of a hello or a response offers. Throws a WireError if the body is malformed. */
+export function offerOf(body: Uint8Array): VersionRange {
+  return readVersions(frameReader(body));
+}
+
+function writeVersions(writer: WireWriter, { lowest, highest }: VersionRange): void {
+  writer.varint(highest);
+  if (highest > FIRST_VERSION.highest) writer.varint(lowest);
+}
+
+function readVersions(reader: ByteReader): VersionRange {
+  const highest = reader.varint();
+  if (highest <= FIRST_VERSION.highest) return { lowest: highest, highest };
+  const lowest = reader.varint();
+  if (lowest > highest) throw new WireError(`versions from ${lowest} to ${highest}`);
+  return { lowest, highest };
+}
+
+/**
+ * Rejects trailing bytes in a handshake message from a sender that supports only protocol version 1. Newer senders may append fields that
+ * this member does not know, so their trailing bytes are ignored.
+ */
+function endOf(reader: ByteReader, { highest }: VersionRange): void {
+  if (highest <= FIRST_VERSION.highest) reader.finish();
+}
+
+export function encodeQuery(platform: Platform, query: Query): Uint8Array {
+  const writer = new WireWriter(platform);
+  if (typeof query === 'number') {
+    writer.varint(QUERY_VERSION);
+    writer.varint(query);
+  } else {
+    writer.varint(REPLACEMENT_VERSION);
+    writer.varint(query.clusterId);
+    writer.varint(query.id);
+    writer.shortString(query.instance, ADDRESS_CHARS_MAX);
+  }
+  return envelope(platform, 'query', writer.take());
+}
+
+/** Returns the member id in a query, or undefined if the query's version is unsupported. Throws a WireError if malformed. */
+export function decodeQuery(body: Uint8Array): number | undefined {
+  const reader = frameReader(body);
+  if (reader.varint() !== QUERY_VERSION) return undefined;
+  const about = reader.varint();
+  reader.finish();
+  return about;
+}
+
+/** Returns undefined for any other query. Throws a WireError if the query is malformed. */
+export function decodeReplacement(platform: Platform, body: Uint8Array): ReplacementRequest | undefined {
+  const reader = frameReader(body);
+  if (reader.varint() !== REPLACEMENT_VERSION) return undefined;
+  const clusterId = reader.varint();
+  const id = reader.varint();
+  const instance = readShortString(reader, platform, ADDRESS_CHARS_MAX, 'instance');
+  reader.finish();
+  return { clusterId, id, instance };
+}
+
+/** Encodes the response to a membership query. Throws a RangeError if the response exceeds DIRECTORY_BYTES_MAX. */
+export function encodeView(platform: Platform, json: Uint8Array): Uint8Array {
+  const writer = new WireWriter(platform);
+  writer.varint(QUERY_VERSION);
+  writer.bytes(json);
+  return envelope(platform, 'view', writer.take());
+}
+
+/**
+ * Returns the JSON from the response to a membership query, or undefined if the response has an unsupported version. Throws a WireError if
+ * the response is malformed.
+ */
+export function decodeView(body: Uint8Array): Uint8Array | undefined {
+  const reader = frameReader(body);
+  return reader.varint() === QUERY_VERSION ? reader.rest() : undefined;
+}
+
+/** Gathers the first bytes of a connection until a handshake message is complete. */
+export class HandshakeReader {
+  readonly #platform: Platform;
+  /** The kinds of handshake message whose magic number matches the bytes received so far. */
+  #sides: readonly HandshakeSide[];
+  #gathered: Uint8Array = new Uint8Array(0);
+  #gatheredBytes = 0;
+
+  constructor(platform: Platform, ...sides: readonly HandshakeSide[]) {
+    this.#platform = platform;
+    this.#sides = sides;
+  }
+
+  /** Returns the message and the bytes after it, or undefined if more bytes are needed. Throws a WireError at the first wrong byte. */
+  push(chunk: Uint8Array): HandshakeMessage | undefined {
+    const before = this.#gatheredBytes;
+    const bytesMax = Math.max(...this.#sides.map((side) => SIDES[side].bytesMax));
+    // Copy no more than the maximum message size. Any remaining bytes stay in the chunk.
+    const wanted = chunk.subarray(0, ENVELOPE_BYTES + bytesMax - before);
+    this.#gatheredBytes += wanted.length;
+    if (this.#gatheredBytes > this.#gathered.length) {
+      const grown = new Uint8Array(2 * this.#gatheredBytes);
+      grown.set(this.#gathered);
+      this.#gathered = grown;
+    }
+    this.#gathered.set(wanted, before);
+    const bytes = this.#gathered.subarray(0, this.#gatheredBytes);
+    this.#sides = this.#sides.filter((side) =>
+      SIDES[side].magic.every((byte, position) => position >= bytes.length || bytes[position] === byte),
+    );
+    const [side] = this.#sides;
+    if (side === undefined) throw new WireError('not a member: wrong magic');
+    if (bytes.length < ENVELOPE_BYTES) return undefined;
+    const length = readU32(bytes, 4);
+    if (length > SIDES[side].bytesMax) throw new WireError(`a handshake of ${length} bytes`);
+    const end = ENVELOPE_BYTES + length;
+    if (bytes.length < end) return undefined;
+    const body = bytes.subarray(ENVELOPE_BYTES, end);
+    if (this.#platform.crc32(body, 0) !== readU32(bytes, 8)) throw new WireError('handshake with a wrong checksum');
+    return { side, body, rest: chunk.subarray(end - before) };
+  }
+}
+
+/** Throws a RangeError if the body is too long for this kind of message. */
+export function envelope(platform: Platform, side: HandshakeSide, body: Uint8Array): Uint8Array {
+  const { magic, bytesMax } = SIDES[side];
+  if (body.length > bytesMax) throw new RangeError(`a handshake of ${body.length} bytes`);
+  const writer = new WireWriter(platform);
+  for (const byte of magic) writer.u8(byte);
+  writer.u32(body.length);
+  writer.u32(platform.crc32(body, 0));
+  writer.bytes(body);
+  return writer.take();
+}

@@ -1,0 +1,216 @@
+/**
+ * One accepted connection: checks the peer's handshake message (the hello), answers it, and then receives frames. This side sends only
+ * its part of the handshake and acknowledgements (tcp/link.ts).
+ *
+ * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
+ * connection and has no other effect.
+ */
+
+import type { Socket } from 'node:net';
+import { forget, later } from '@quorate/io/node';
+import type { Platform } from '@quorate/store';
+import type { DirectoryMark } from '../wire/directory-ids.js';
+import { WireError } from '../wire/error.js';
+import { DIRECTORY_BYTES_MAX } from '../wire/limits.js';
+import { commonVersion, FIRST_VERSION, type VersionRange } from '../wire/versions.js';
+import { readDirectly } from './direct-reads.js';
+import { FRAME_HEADER_BYTES, FrameError, FrameParser } from './framing.js';
+import {
+  decodeHello,
+  decodeQuery,
+  decodeReplacement,
+  encodeAnswer,
+  encodeView,
+  type HandshakeAnswer,
+  type Hello,
+  type ReplacementRequest,
+} from './handshake.js';
+import type { JoinToken } from './join-token.js';
+import type { PeerCounters, TcpLimits } from './limits.js';
+import { AcceptingHandshake, type Received } from './proof.js';
+import { remoteIp } from './sockets.js';
+
+/** A one-byte acknowledgement that tells the sender its data is arriving. */
+const RECEIPT: Uint8Array = new Uint8Array([0x06]);
+/** Milliseconds to wait before closing the connection, so that the other side can read the reply. */
+const LINGER_MS = 1000;
+
+export interface TcpInboundOptions {
+  readonly socket: Socket;
+  readonly platform: Platform;
+  readonly limits: TcpLimits;
+  readonly versions: VersionRange;
+  readonly token: JoinToken | undefined;
+  /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
+  readonly judge: (hello: Hello) => HandshakeAnswer['refusal'];
+  /** Answers a query from a process that is not a member yet. */
+  readonly view: (about: number) => Uint8Array;
+  /** Answers a member that asks for a new id. */
+  readonly replace: ((request: ReplacementRequest, respond: (json: Uint8Array) => void) => void) | undefined;
+  readonly memberId: number;
+  /** Called once a peer is accepted, before any of its frames are delivered. */
+  readonly onAccepted: (inbound: TcpInbound, hello: Hello) => PeerCounters;
+  /** Receives each frame. If this callback throws a WireError, the connection is closed. */
+  readonly onFrame: (inbound: TcpInbound, hello: Hello, frame: Uint8Array) => void;
+  /** Called when the connection is closed. The last argument is true if the other side broke the protocol or was refused. */
+  readonly onClosed: (inbound: TcpInbound, reason: string, bad: boolean) => void;
+}
+
+export class TcpInbound {
+  readonly #options: TcpInboundOptions;
+  readonly #socket: Socket;
+  readonly #parser: FrameParser;
+  readonly #timer: NodeJS.Timeout;
+  /** host:port of the other end. */
+  readonly remoteAddress: string;
+  readonly remoteIp: string | undefined;
+  /** The data directories that the peer knows, from its hello or a later frame. */
+  marks: readonly DirectoryMark[] = [];
+  /** This member's marks when they were last compared with the peer's. */
+  comparedWith: readonly DirectoryMark[] | undefined;
+  #hello: Hello | undefined;
+  #counters: PeerCounters | undefined;
+  /** True if the peer runs an old release, and has not proved the join token. */
+  #isExcused = false;
+  #ended = false;
+  #received = false;
+  #sweepsSilent = 0;
+  #reason = 'closed by the peer';
+  #bad = false;
+
+  constructor(options: TcpInboundOptions) {
+    const { socket, platform, limits } = options;
+    this.#options = options;
+    this.#socket = socket;
+    this.remoteAddress = `${socket.remoteAddress ?? '?'}:${socket.remotePort ?? '?'}`;
+    this.remoteIp = remoteIp(socket);
+    this.#parser = new FrameParser(platform, limits.frameBytesMax);
+    this.#timer = later(() => this.#abort('no hello in time', true), limits.handshakeTimeoutMs).unref();
+    const handshake = new AcceptingHandshake(options, options.versions);
+    readDirectly(socket, 'large');
+    socket.on('data', (chunk: Uint8Array) => this.#data(handshake, chunk));
+    socket.on('error', (error) => {
+      this.#reason = error.message;
+    });
+    socket.on('close', () => {
+      forget(this.#timer);
+      options.onClosed(this, this.#reason, this.#bad);
+    });
+  }
+
+  /** The peer's handshake message; undefined until the peer has been accepted. */
+  get hello(): Hello | undefined {
+    return this.#hello;
+  }
+
+  /** Called every keepaliveMs. */
+  sweep(): void {
+    if (this.#hello === undefined) return;
+    if (this.#isExcused && this.#options.token?.admitsOldCallers !== true) {
+      this.#abort('it has not proved the join token', false);
+      return;
+    }
+    if (this.#received) {
+      this.#received = false;
+      this.#sweepsSilent = 0;
+      this.#socket.write(RECEIPT);
+      return;
+    }
+    const { keepaliveMs, silenceMs } = this.#options.limits;
+    this.#sweepsSilent += 1;
+    if (this.#sweepsSilent * keepaliveMs > silenceMs) this.#abort(`silent for ${silenceMs} ms`, false);
+  }
+
+  close(reason: string): void {
+    this.#abort(reason, false);
+  }
+
+  #data(handshake: AcceptingHandshake, chunk: Uint8Array): void {
+    if (this.#ended || this.#socket.destroyed) return;
+    try {
+      if (this.#hello === undefined) this.#greet(handshake, chunk);
+      else this.#frames(this.#hello, chunk);
+    } catch (error) {
+      // A protocol error closes the connection. Any other error is a bug in this program, so rethrow it.
+      if (!(error instanceof WireError || error instanceof FrameError)) throw error;
+      this.#abort(error.message, true);
+    }
+  }
+
+  #greet(handshake: AcceptingHandshake, chunk: Uint8Array): void {
+    const { platform, memberId, versions, judge, onAccepted } = this.#options;
+    const complete = handshake.push(chunk);
+    if (complete === undefined) return;
+    forget(this.#timer);
+    if (complete.side === 'query') {
+      this.#answerQuery(complete);
+      return;
+    }
+    const hello = decodeHello(platform, complete.body, versions);
+    const refusal = 'from' in hello ? judge(hello) : 'version';
+    // Reply in protocol version 1 if that is all the peer supports.
+    const speaks = commonVersion(versions, hello.speaks) === FIRST_VERSION.highest ? FIRST_VERSION : versions;
+    this.#socket.write(encodeAnswer(platform, { speaks, from: memberId, refusal }));
+    if (refusal !== undefined || !('from' in hello)) {
+      this.#bad = true;
+      this.#finish(`refused: ${refusal ?? 'version'}`);
+      return;
+    }
+    this.#hello = hello;
+    this.marks = hello.marks ?? [];
+    this.#isExcused = complete.isExcused;
+    this.#counters = onAccepted(this, hello);
+    if (complete.rest.length > 0) this.#frames(hello, complete.rest);
+  }
+
+  #answerQuery({ body, isExcused }: Received): void {
+    const { platform, view, replace } = this.#options;
+    const respond = (json: Uint8Array): void => {
+      if (this.#socket.destroyed) return;
+      if (json.length >= DIRECTORY_BYTES_MAX) {
+        this.#abort(`a view of ${json.length} bytes cannot be sent`, true);
+        return;
+      }
+      this.#socket.write(encodeView(platform, json));
+      this.#finish('answered a query');
+    };
+    // A caller that has not proved the join token may look, but not change the membership.
+    const replacement = isExcused ? undefined : decodeReplacement(platform, body);
+    if (replacement !== undefined && replace !== undefined) {
+      this.#ended = true;
+      replace(replacement, respond);
+      return;
+    }
+    // If the query's version is unsupported, send a response without content. That response still tells the sender which query version
+    // this member uses.
+    const about = decodeQuery(body);
+    respond(about === undefined ? new Uint8Array(0) : view(about));
+  }
+
+  /** Stops reading, and closes the connection after giving the peer time to read the reply. */
+  #finish(reason: string): void {
+    this.#ended = true;
+    this.#reason = reason;
+    this.#socket.end();
+    later(() => this.#socket.destroy(), LINGER_MS).unref();
+  }
+
+  #frames(hello: Hello, chunk: Uint8Array): void {
+    const { onFrame } = this.#options;
+    const counters = this.#counters as PeerCounters;
+    this.#received = true;
+    this.#parser.push(chunk, (frame) => {
+      counters.receivedFrames += 1;
+      counters.receivedBytes += frame.length + FRAME_HEADER_BYTES;
+      onFrame(this, hello, frame);
+      return !this.#socket.destroyed;
+    });
+  }
+
+  #abort(reason: string, bad: boolean): void {
+    if (this.#socket.destroyed) return;
+    this.#reason = reason;
+    this.#bad = bad;
+    this.#socket.destroy();
+  }
+}

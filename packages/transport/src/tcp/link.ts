@@ -1,0 +1,450 @@
+/**
+ * One outgoing connection (a link): to one member, for one channel, used in one direction only. Its states are:
+ *   idle --(something to send)--> dialling --(accepted)--> open --(lost)--> waiting --(pause over)--> dialling
+ *
+ * The channels `control` and `append` connect immediately and always reconnect. The channel `snapshot` dials when there is something to
+ * send, and disconnects when idle.
+ *
+ * Frames wait in a bounded queue and are written in batches, whenever the socket's buffer has room. A frame can be dropped only while it is
+ * in the queue. A failed dial drops all queued frames, because a command must not arrive minutes after its client gave up. Raft resends the
+ * messages that it still needs.
+ *
+ * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are detected as follows:
+ * - The receiver acknowledges incoming data with one byte (a receipt), at most once every keepaliveMs.
+ * - The sender checks the link every keepaliveMs, in sweep(). If the link is idle, the sender writes a keepalive to get a receipt.
+ * - After several checks without a receipt, the sender reconnects.
+ *
+ * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon as it resumed, before
+ * reading the receipts that arrived during the pause.
+ *
+ * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
+ * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
+ * intended peer just counts as unreachable. If the peer's name does not lead to the peer, the link also dials back (tcp/dial-back.ts).
+ */
+
+import type { Socket } from 'node:net';
+import { backoffMs } from '@quorate/api/common/backoff';
+import type { Channel, PeerAddress, RandomStream, Tracer } from '@quorate/io';
+import { forget, later } from '@quorate/io/node';
+import type { Platform } from '@quorate/store';
+import { SINCE } from '@quorate/store/model/features';
+import type { DirectoryMark } from '../wire/directory-ids.js';
+import { commonVersion, describeMismatch, nextOffer, type VersionRange } from '../wire/versions.js';
+import { DialBack, type DialBackOptions } from './dial-back.js';
+import { FrameQueue, frameBytes } from './frame-queue.js';
+import { FRAME_HEADER_BYTES, frameBatch, KEEPALIVE_FRAME } from './framing.js';
+import {
+  decodeAnswer,
+  encodeMarksFrame,
+  type HandshakeAnswer,
+  HELLO_MARKS_MAX,
+  type RefusalReason,
+} from './handshake.js';
+import { type JoinToken } from './join-token.js';
+import type { PeerCounters, TcpLimits } from './limits.js';
+import { DiallingHandshake } from './proof.js';
+import { remoteIp } from './sockets.js';
+
+export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
+  readonly peer: PeerAddress;
+  readonly channel: Channel;
+  /** Dials the peer's address. `ip` replaces the lookup of its name. */
+  readonly dial: (ip: string | undefined) => Socket;
+  /** Returns the IP address at which another link has reached the peer by dialling back, while that link is open. */
+  readonly provenIp: () => string | undefined;
+  readonly token: JoinToken | undefined;
+  readonly platform: Platform;
+  readonly limits: TcpLimits;
+  readonly jitter: RandomStream;
+  readonly counters: PeerCounters;
+  /** The protocol versions that this member supports. */
+  readonly versions: VersionRange;
+  /** Encodes a handshake message that offers the given protocol versions. */
+  readonly hello: (speaks: VersionRange, marks: readonly DirectoryMark[]) => Uint8Array;
+  /** Returns the data directories that this member knows, as the same array until they change. */
+  readonly marks: () => readonly DirectoryMark[];
+  /** Called when a connection was lost or could not be made. */
+  readonly onUnreachable: () => void;
+  /** Called when an open connection was lost. */
+  readonly onLost: () => void;
+  /** Called when the peer's address has refused a connection, or closed it without a byte. A timeout does not count. */
+  readonly onVacant: () => void;
+  /** Called when the peer refuses the connection. If the reason is incompatible protocol versions, `why` describes the mismatch. */
+  readonly onRefused: (reason: RefusalReason, why: string | undefined) => void;
+  readonly trace: Tracer;
+}
+
+/** The errors of a dial to an address without a process. A dying process, or a proxy in front of it, accepts and then resets. */
+const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
+
+/** Sweeps without a receipt that a link survives after its peer has dialled in from another IP address. */
+const MOVED_SWEEPS = 2;
+
+type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
+
+export class TcpLink {
+  readonly #options: TcpLinkOptions;
+  readonly #queue: FrameQueue;
+  readonly #dialBack: DialBack;
+  #state: LinkState = 'idle';
+  /** The IP address that replaced the peer's name in the latest dial, if any. */
+  #ip: string | undefined;
+  /** True if the peer has dialled in from another IP address since its last receipt. A machine that vanishes closes no connection. */
+  #mayHaveMoved = false;
+  #socket: Socket | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #failures = 0;
+  /** The protocol versions that this link offered in its last handshake. */
+  #offer: VersionRange;
+  #version: number | undefined;
+  /** True if the peer runs an old release, and has not proved the join token. */
+  #isExcused = false;
+  /** The marks that the peer has received in full on this connection. */
+  #marksSent: readonly DirectoryMark[] | undefined;
+  #takesMarks = false;
+  #sweepsSilent = 0;
+  #sweepsIdle = 0;
+  #hasProbed = false;
+
+  constructor(options: TcpLinkOptions) {
+    this.#options = options;
+    this.#queue = new FrameQueue(options.limits.queues[options.channel]);
+    this.#offer = options.versions;
+    this.#dialBack = new DialBack({
+      callerIp: options.callerIp,
+      dial: options.dial,
+      timeoutMs: options.limits.handshakeTimeoutMs,
+      onConnected: (socket, ip) => this.#dialledBack(socket, ip),
+    });
+  }
+
+  /** The IP address at which this link is open, unless the peer's name led there. */
+  get provenIp(): string | undefined {
+    return this.open ? this.#ip : undefined;
+  }
+
+  get open(): boolean {
+    return this.#state === 'open';
+  }
+
+  /** The protocol version that both sides speak, or undefined unless the link is open. */
+  get version(): number | undefined {
+    return this.open ? this.#version : undefined;
+  }
+
+  /** True for a link that connects only when it has frames to send. */
+  get onDemand(): boolean {
+    return this.#options.channel === 'snapshot';
+  }
+
+  get queuedBytes(): number {
+    return this.#queue.bytes;
+  }
+
+  /** Queues a frame, which flush() sends. */
+  enqueue(chunks: readonly Uint8Array[]): void {
+    if (this.#state === 'closed') return;
+    this.#options.counters.droppedFrames += this.#queue.push({ chunks, bytes: frameBytes(chunks) });
+    this.#sweepsIdle = 0;
+    if (this.#state === 'idle') this.dial();
+  }
+
+  /**
+   * Connects now, unless the link is already connected or connecting. Any remaining backoff is skipped, which is useful when the peer is
+   * known to be back.
+   */
+  dial(): void {
+    if (this.#state !== 'idle' && this.#state !== 'waiting') return;
+    // After a failed dial back, the name gets all its time. Otherwise a wrong IP address that connects faster would win every race.
+    const mayRace = this.#ip === undefined;
+    this.#dial(this.#options.versions, mayRace ? this.#options.provenIp() : undefined);
+    if (mayRace && this.#socket !== undefined) this.#dialBack.race(this.#socket);
+  }
+
+  /** Takes note that the peer has dialled in, and so runs: the link waits neither for its backoff nor for a dead address. */
+  called(): void {
+    const socket = this.#socket;
+    this.#dialBack.wrongIp = undefined;
+    if (socket === undefined) {
+      this.#ip = undefined;
+      if (!this.onDemand) this.dial();
+    } else if (this.open) {
+      const ip = this.#options.callerIp();
+      this.#mayHaveMoved = ip !== undefined && ip !== remoteIp(socket);
+    } else this.#dialBack.race(socket);
+  }
+
+  /** Continues on the socket of a dial back, unless the dial by name has connected first. */
+  #dialledBack(socket: Socket, ip: string): void {
+    if (this.#socket?.connecting === false) {
+      socket.destroy();
+      return;
+    }
+    this.#socket?.destroy();
+    this.#dial(this.#options.versions, ip, socket);
+  }
+
+  /** Skips the backoff to learn whether the peer's process is gone. Does so once per sweep, so that a bad link cannot cause a busy loop. */
+  probe(): void {
+    if (this.#state !== 'waiting' || this.#hasProbed) return;
+    this.#hasProbed = true;
+    this.dial();
+  }
+
+  #dial(offer: VersionRange, ip: string | undefined, connected?: Socket): void {
+    forget(this.#timer);
+    this.#state = 'dialling';
+    this.#offer = offer;
+    this.#ip = ip;
+    let socket: Socket;
+    try {
+      socket = connected ?? this.#options.dial(ip);
+    } catch (error) {
+      // Report the failure asynchronously: callers of send() and setPeers() do not expect reentrant callbacks.
+      this.#timer = later(() => this.#fail((error as Error).message), 0).unref();
+      return;
+    }
+    this.#socket = socket;
+    let reason = 'closed by the peer';
+    let isVacant = ip === undefined;
+    this.#timer = later(() => {
+      reason = 'no response in time';
+      isVacant = false;
+      socket.destroy();
+    }, this.#options.limits.handshakeTimeoutMs).unref();
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      reason = error.message;
+      isVacant &&= VACANT_CODES.has(error.code);
+    });
+    socket.on('close', () => {
+      if (socket !== this.#socket) return;
+      this.#lost(reason);
+      if (isVacant) this.#options.onVacant();
+    });
+    const { platform, token, hello } = this.#options;
+    const marks = this.#options.marks();
+    this.#marksSent = marks.length > HELLO_MARKS_MAX ? undefined : marks;
+    const handshake = new DiallingHandshake({ platform, socket, token }, hello(offer, marks), 'answer');
+    socket.on('data', (chunk: Uint8Array) => {
+      if (socket !== this.#socket) return;
+      isVacant = false;
+      this.#mayHaveMoved = false;
+      // After the handshake, any incoming byte is an acknowledgement that the peer is receiving.
+      if (this.#state === 'open') this.#sweepsSilent = 0;
+      else this.#answered(socket, handshake, chunk);
+    });
+    socket.on('drain', () => this.flush());
+  }
+
+  /** Writes queued frames to the socket until its buffer reaches the `handoverBytes` limit. Writing resumes on the `drain` event. */
+  flush(): void {
+    const socket = this.#socket;
+    if (this.#state !== 'open' || socket === undefined) return;
+    this.#sendMarks(socket);
+    while (this.#queue.length > 0 && socket.writable) {
+      const freeBytes = this.#options.limits.handoverBytes - socket.writableLength;
+      // A full buffer is not enough reason to stop: the socket must also be due to emit `drain`, or writing would never resume. A socket
+      // emits `drain` only after reaching its high-water mark, which may be higher than handoverBytes.
+      if (freeBytes <= 0 && socket.writableNeedDrain) return;
+      this.#handOver(socket, freeBytes);
+    }
+  }
+
+  /** Updates the peer's copy of this member's marks. The frame bypasses the queue, so that no later frame can arrive without it [M9]. */
+  #sendMarks(socket: Socket): void {
+    const marks = this.#options.marks();
+    if (marks === this.#marksSent || !this.#takesMarks || !socket.writable) return;
+    this.#marksSent = marks;
+    const { platform } = this.#options;
+    const payload = encodeMarksFrame(platform, marks);
+    for (const buffer of frameBatch(platform, [{ chunks: [payload], bytes: payload.length }])) socket.write(buffer);
+  }
+
+  /** Sends keepalives and closes the connection if the peer has gone silent. Called every keepaliveMs. */
+  sweep(): void {
+    const { limits, channel } = this.#options;
+    this.#hasProbed = false;
+    const socket = this.#socket;
+    if (this.#state !== 'open' || socket === undefined) return;
+    if (this.#isExcused && this.#options.token?.mayHaveOldPeers !== true) {
+      socket.destroy(new Error('it has not proved the join token'));
+      return;
+    }
+    // Reset the backoff only after the peer acknowledges data, not when it merely accepts the connection.
+    if (this.#sweepsSilent === 0) this.#failures = 0;
+    this.#sweepsSilent += 1;
+    this.#sweepsIdle += 1;
+    const silenceMs = this.#mayHaveMoved ? MOVED_SWEEPS * limits.keepaliveMs : limits.silenceMs;
+    if (this.#sweepsSilent * limits.keepaliveMs > silenceMs) {
+      socket.destroy(new Error(`silent for ${silenceMs} ms`));
+      return;
+    }
+    this.#sendMarks(socket);
+    const idle = this.#queue.length === 0 && socket.writableLength === 0;
+    if (!idle) return;
+    if (channel === 'snapshot' && this.#sweepsIdle * limits.keepaliveMs > limits.snapshotIdleMs) {
+      this.#becomeIdle(socket);
+      return;
+    }
+    socket.write(KEEPALIVE_FRAME);
+  }
+
+  /**
+   * Stops sending and drops the frames still in the queue. If `graceful` is set, first writes as many frames as the socket will take, and
+   * gives the socket up to closeGraceMs to send them.
+   */
+  close(graceful: boolean): void {
+    if (this.#state === 'closed') return;
+    if (graceful) this.flush();
+    const open = this.#state === 'open';
+    this.#state = 'closed';
+    this.#dialBack.cancel();
+    this.#options.counters.droppedFrames += this.#queue.clear();
+    forget(this.#timer);
+    const socket = this.#socket;
+    this.#socket = undefined;
+    if (socket === undefined) return;
+    if (!graceful || !open) {
+      socket.destroy();
+      return;
+    }
+    const timer = later(() => socket.destroy(), this.#options.limits.closeGraceMs);
+    socket.on('close', () => forget(timer));
+    socket.destroySoon();
+  }
+
+  #answered(socket: Socket, handshake: DiallingHandshake, chunk: Uint8Array): void {
+    try {
+      const complete = handshake.push(chunk);
+      if (complete === undefined) return;
+      const answer = decodeAnswer(complete.body);
+      const offer = answer.refusal === 'version' ? nextOffer(this.#offer, answer.speaks) : undefined;
+      if (answer.refusal === undefined && answer.from === this.#options.peer.id)
+        this.#opened(answer, complete.isExcused);
+      else if (offer === undefined) this.#refused(socket, answer);
+      else this.#dialAgain(socket, offer);
+    } catch (error) {
+      socket.destroy(error as Error);
+    }
+  }
+
+  #opened({ speaks }: HandshakeAnswer, isExcused: boolean): void {
+    forget(this.#timer);
+    this.#state = 'open';
+    this.#dialBack.cancel();
+    this.#version = commonVersion(this.#offer, speaks);
+    this.#isExcused = isExcused;
+    this.#takesMarks = Math.min(this.#offer.highest, speaks.highest) >= SINCE.directoryMarkUpdates;
+    this.#sweepsSilent = 1;
+    this.#sweepsIdle = 0;
+    const { trace, peer, channel, token } = this.#options;
+    token?.notePeer(peer.id, speaks.highest < SINCE.joinTokenProof);
+    trace.event('network.connected', { peer: peer.id, channel, address: peer.address });
+    this.flush();
+  }
+
+  /**
+   * Reconnects at once, and offers only the given protocol versions. Later connections offer all versions again, because the peer may have
+   * been upgraded.
+   */
+  #dialAgain(socket: Socket, offer: VersionRange): void {
+    this.#socket = undefined;
+    socket.destroy();
+    this.#dial(offer, this.#ip);
+  }
+
+  #refused(socket: Socket, { refusal, speaks, from }: HandshakeAnswer): void {
+    const isStranger = this.#ip !== undefined && from !== this.#options.peer.id;
+    if (isStranger) this.#dialBack.wrongIp = this.#ip;
+    const reason = isStranger || refusal === undefined ? 'other-member' : refusal;
+    this.#socket = undefined;
+    socket.destroy();
+    // Retry with the maximum backoff, because a refusal usually persists. Keep retrying, because the peer may be upgraded, or another
+    // member may take over its address.
+    this.#failures = Number.POSITIVE_INFINITY;
+    this.#fail(`refused: ${reason}`);
+    const why = reason === 'version' ? describeMismatch(this.#options.versions, speaks) : undefined;
+    this.#options.onRefused(reason, why);
+  }
+
+  #lost(reason: string): void {
+    this.#socket = undefined;
+    forget(this.#timer);
+    if (this.#state === 'closed' || this.#state === 'idle') return;
+    if (this.#state === 'dialling') {
+      this.#fail(reason);
+      return;
+    }
+    // Entries and chunks are useless after a gap. On a narrow link, megabytes of them would delay their own repetition.
+    if (this.#options.channel !== 'control') this.#options.counters.droppedFrames += this.#queue.clear();
+    // Reconnect soon: a lost connection usually means that the peer is restarting.
+    this.#ip = undefined;
+    this.#options.counters.disconnects += 1;
+    const { trace, peer, channel } = this.#options;
+    trace.event('network.disconnected', { peer: peer.id, channel, reason });
+    this.#pause();
+    this.#options.onUnreachable();
+    this.#options.onLost();
+  }
+
+  #fail(reason: string): void {
+    forget(this.#timer);
+    this.#socket = undefined;
+    this.#options.counters.dialFailures += 1;
+    const dropped = this.#queue.clear();
+    this.#options.counters.droppedFrames += dropped;
+    const { trace, peer, channel } = this.#options;
+    trace.event('network.dial-failed', { peer: peer.id, channel, address: peer.address, reason, dropped });
+    this.#pause();
+    if (this.#ip === undefined) this.#dialBack.start();
+    this.#options.onUnreachable();
+  }
+
+  /** Backs off, then reconnects. A snapshot link with nothing to send stays disconnected. */
+  #pause(): void {
+    const { limits, jitter, channel } = this.#options;
+    const longestMs = backoffMs(this.#failures, limits.backoffFirstMs, limits.backoffMaxMs);
+    this.#failures += 1;
+    // Add jitter, so that members that lost the same peer do not all reconnect at once.
+    const halfMs = Math.ceil(longestMs / 2);
+    this.#state = 'waiting';
+    this.#timer = later(
+      () => {
+        if (channel === 'snapshot' && this.#queue.length === 0) this.#state = 'idle';
+        else this.dial();
+      },
+      longestMs - halfMs + jitter.integer(halfMs + 1),
+    ).unref();
+  }
+
+  #becomeIdle(socket: Socket): void {
+    this.#state = 'idle';
+    this.#ip = undefined;
+    this.#socket = undefined;
+    socket.destroySoon();
+  }
+
+  /** Writes about `bytesMax` bytes of queued frames in one system call. Always writes at least one frame. */
+  #handOver(socket: Socket, bytesMax: number): void {
+    const { platform, counters } = this.#options;
+    const frames = [];
+    let bytes = 0;
+    while (bytes === 0 || bytes < bytesMax) {
+      const frame = this.#queue.shift();
+      if (frame === undefined) break;
+      frames.push(frame);
+      bytes += frame.bytes + FRAME_HEADER_BYTES;
+    }
+    counters.sentFrames += frames.length;
+    counters.sentBytes += bytes;
+    const buffers = frameBatch(platform, frames);
+    // Pass no callback to write(), because each callback would cost a process.nextTick().
+    if (buffers.length === 1) {
+      socket.write(buffers[0] as Uint8Array);
+      return;
+    }
+    socket.cork();
+    for (const buffer of buffers) socket.write(buffer);
+    socket.uncork();
+  }
+}

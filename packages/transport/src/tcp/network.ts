@@ -1,0 +1,449 @@
+/**
+ * The real Network: TCP connections between members.
+ *
+ * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened, and receives frames
+ * on those that it accepted. Members therefore need not agree on who dials. Each channel stays ordered, and each direction reconnects
+ * independently.
+ *
+ * See tcp/link.ts for outgoing connections, tcp/inbound.ts for accepted connections, tcp/handshake.ts for the handshake and
+ * tcp/framing.ts for framing. docs/internals/wire-format.md describes the wire format.
+ *
+ * Frames sent in the same event loop turn are written as one batch. send() only queues a frame and schedules flush() as a microtask.
+ * Callers may also call flush() earlier.
+ */
+import type { Server, Socket } from 'node:net';
+import {
+  type Channel,
+  type Network,
+  type NetworkInput,
+  noTrace,
+  type PeerAddress,
+  type Random,
+  type RandomStream,
+  type Tracer,
+} from '@quorate/io';
+import { forget, next, repeatedly } from '@quorate/io/node';
+import type { Platform } from '@quorate/store';
+import { type DirectoryMark, type HistoryJudge, isDisputed, isOtherHistory } from '../wire/directory-ids.js';
+import { VERSIONS, type VersionRange } from '../wire/versions.js';
+import { frameBytes } from './frame-queue.js';
+import { decodeMarksFrame, encodeHello, type Hello, helloAddress, type RefusalReason } from './handshake.js';
+import { TcpInbound, type TcpInboundOptions } from './inbound.js';
+import { checkTcpLimits, type PeerCounters, peerCounters, TCP_LIMITS, type TcpLimits } from './limits.js';
+import { TcpLink } from './link.js';
+import {
+  formatAddress,
+  type HostPort,
+  hasName,
+  listenAt,
+  parseAddress,
+  plainTransport,
+  type Transport,
+} from './sockets.js';
+
+export interface TcpNetworkOptions {
+  readonly listenHost: string;
+  /** Port number; 0 picks a free port. */
+  readonly listenPort: number;
+  /** The address (host:port) that other members use to reach this one. Default: the listening address. */
+  readonly advertisedAddress?: string | undefined;
+  /** Returns this member's current address, which overrides `advertisedAddress`. A result of undefined means no override. */
+  readonly presentAddress?: (() => string | undefined) | undefined;
+  /** More addresses to listen on. */
+  readonly alsoListen?: readonly HostPort[] | undefined;
+  /** Answers queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
+  readonly view?: ((about: number) => Uint8Array) | undefined;
+  /** Answers a member that asks for a new id; default: an empty response. */
+  readonly replace?: TcpInboundOptions['replace'];
+  /** Creates the connections between members. Default: plain TCP. */
+  readonly transport?: Transport | undefined;
+  readonly clusterId: number;
+  readonly memberId: number;
+  /** Returns true for a member that was removed from the cluster. Connections from that member are refused with the reason `removed`. */
+  readonly isRemoved: (id: number) => boolean;
+  /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
+  readonly clusterVersion?: (() => number) | undefined;
+  /** Returns the judge that tells another history with the same ids from this member's own. Default: all histories count as one. */
+  readonly history?: (() => HistoryJudge) | undefined;
+  readonly platform: Platform;
+  /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
+  readonly random: Random;
+  readonly trace?: Tracer | undefined;
+  readonly limits?: Partial<TcpLimits> | undefined;
+  /** The protocol versions that this member supports. Default: VERSIONS. */
+  readonly versions?: VersionRange | undefined;
+}
+
+export interface PeerStats extends Readonly<PeerCounters> {
+  readonly id: number;
+  /** True if the `control` connection to the peer is open. */
+  readonly connected: boolean;
+  /** Bytes in this member's queues for the peer, in all channels. */
+  readonly queuedBytes: number;
+}
+
+export interface TcpNetworkStats {
+  /** Statistics for each configured peer and any other connected member, ordered by id. */
+  readonly peers: readonly PeerStats[];
+  /** Number of inbound connections that are currently open. */
+  readonly inboundConnections: number;
+  /** Number of inbound connections closed because of a refused or missing handshake, or a corrupt, oversized or malformed frame. */
+  readonly badConnections: number;
+  /** Number of frames dropped before queueing, for example because the recipient is unknown or the frame exceeds frameBytesMax. */
+  readonly undeliverableFrames: number;
+}
+
+const NO_MARKS: readonly DirectoryMark[] = [];
+
+interface Peer {
+  readonly address: PeerAddress;
+  readonly links: Map<Channel, TcpLink>;
+}
+
+export class TcpNetwork implements Network {
+  readonly #options: TcpNetworkOptions;
+  readonly #transport: Transport;
+  readonly #limits: TcpLimits;
+  readonly #versions: VersionRange;
+  readonly #trace: Tracer;
+  readonly #jitter: RandomStream;
+  /** One server for each address. */
+  #servers: readonly Server[] = [];
+  readonly #peers = new Map<number, Peer>();
+  readonly #counters = new Map<number, PeerCounters>();
+  readonly #inbound = new Set<TcpInbound>();
+  /** Outgoing connections that have frames waiting to be flushed. */
+  #dirty: TcpLink[] = [];
+  #input: NetworkInput | undefined;
+  #address: string;
+  #sweeper: NodeJS.Timeout | undefined;
+  #state: 'new' | 'started' | 'closed' = 'new';
+  #badConnections = 0;
+  #undeliverableFrames = 0;
+
+  /** Throws a RangeError for an invalid address or contradictory limits. */
+  constructor(options: TcpNetworkOptions) {
+    this.#options = options;
+    this.#transport = options.transport ?? plainTransport;
+    if (this.#transport.token && options.clusterVersion) this.#transport.token.clusterVersion = options.clusterVersion;
+    this.#limits = { ...TCP_LIMITS, ...options.limits };
+    checkTcpLimits(this.#limits);
+    this.#versions = options.versions ?? VERSIONS;
+    this.#address = options.advertisedAddress ?? '';
+    if (this.#address !== '') parseAddress(this.#address);
+    this.#trace = options.trace ?? noTrace;
+    this.#jitter = options.random.stream('network');
+  }
+
+  #server(): Server {
+    const server = this.#transport.server((socket) => this.#accept(socket), this.#limits.connectionsMax);
+    server.on('error', (error) => this.#trace.event('network.listen-error', { reason: error.message }));
+    server.on('drop', () => {
+      this.#badConnections += 1;
+      this.#trace.event('network.connection-dropped', { connectionsMax: this.#limits.connectionsMax });
+    });
+    return server;
+  }
+
+  /**
+   * Starts listening and dials the peers. Resolves with the advertised address, which defaults to the listening address. If listening
+   * fails, rejects with an Error that names the failing address.
+   */
+  async start(input: NetworkInput): Promise<{ readonly address: string; readonly port: number }> {
+    if (this.#state !== 'new') throw new Error('a network starts once');
+    this.#state = 'started';
+    this.#input = input;
+    const { listenHost, listenPort } = this.#options;
+    const addresses = [{ host: listenHost, port: listenPort }, ...(this.#options.alsoListen ?? [])];
+    const outcomes = await Promise.allSettled(addresses.map((at) => listenAt(() => this.#server(), at)));
+    const listening = outcomes.flatMap((outcome) => (outcome.status === 'fulfilled' ? [outcome.value] : []));
+    this.#servers = listening.flatMap(({ servers }) => servers);
+    const failed = outcomes.find((outcome) => outcome.status === 'rejected');
+    // close() may have changed the state during the await. The cast is needed because TypeScript assumes that the state is unchanged.
+    if (failed !== undefined || (this.#state as string) === 'closed') {
+      for (const server of this.#servers) server.close();
+      throw failed === undefined ? new Error('closed while starting') : (failed.reason as Error);
+    }
+    const [{ port } = { port: 0 }] = listening;
+    // Advertise the host name rather than its IP address, because the name may resolve differently on other machines.
+    if (this.#address === '') this.#address = formatAddress({ host: listenHost, port });
+    this.#sweeper = repeatedly(() => this.#sweep(), this.#limits.keepaliveMs).unref();
+    for (const peer of this.#peers.values()) for (const link of peer.links.values()) dialUnlessOnDemand(link);
+    return { address: this.#address, port };
+  }
+
+  /** The list may include this member itself; that entry is ignored. */
+  setPeers(peers: readonly PeerAddress[]): void {
+    if (this.#state === 'closed') return;
+    const wanted = new Map(peers.map((peer) => [peer.id, peer]));
+    wanted.delete(this.#options.memberId);
+    for (const [id, peer] of this.#peers) {
+      if (wanted.get(id)?.address === peer.address.address) continue;
+      for (const link of peer.links.values()) link.close(false);
+      this.#peers.delete(id);
+      if (!wanted.has(id)) this.#transport.token?.notePeer(id, false);
+    }
+    for (const [id, address] of wanted) {
+      if (this.#peers.has(id)) continue;
+      const peer: Peer = { address, links: new Map() };
+      this.#peers.set(id, peer);
+      for (const channel of ['control', 'append'] as const) {
+        const link = this.#link(peer, channel);
+        if (this.#sweeper !== undefined) link.dial();
+      }
+    }
+    this.#closeRemoved();
+    this.#forgetCounters();
+  }
+
+  send(to: number, channel: Channel, chunks: readonly Uint8Array[]): void {
+    const peer = this.#peers.get(to);
+    const bytes = frameBytes(chunks);
+    // An empty frame is also undeliverable, because the receiver would take it for a keepalive.
+    if (peer === undefined || bytes > this.#limits.frameBytesMax || bytes === 0 || this.#sweeper === undefined) {
+      this.#undeliverableFrames += 1;
+      if (peer !== undefined) this.#trace.event('network.undeliverable', { peer: to, channel, bytes });
+      return;
+    }
+    const link = peer.links.get(channel) ?? this.#link(peer, channel);
+    link.enqueue(chunks);
+    if (this.#dirty.length === 0) next(this.#flushLater);
+    if (!this.#dirty.includes(link)) this.#dirty.push(link);
+  }
+
+  /** Sends the queued frames now, without waiting for the scheduled microtask. */
+  flush(): void {
+    const dirty = this.#dirty;
+    this.#dirty = [];
+    for (const link of dirty) link.flush();
+  }
+
+  readonly #flushLater = (): void => this.flush();
+
+  /** The protocol version of the `control` connection to a peer, or undefined if that connection is not open. */
+  versionWith(id: number): number | undefined {
+    return this.#peers.get(id)?.links.get('control')?.version;
+  }
+
+  stats(): TcpNetworkStats {
+    const peers = [...this.#counters].map(([id, counters]) => {
+      const links = this.#peers.get(id)?.links;
+      let queuedBytes = 0;
+      for (const link of links?.values() ?? []) queuedBytes += link.queuedBytes;
+      return { id, connected: links?.get('control')?.open === true, queuedBytes, ...counters };
+    });
+    return {
+      peers: peers.toSorted((a, b) => a.id - b.id),
+      inboundConnections: this.#inbound.size,
+      badConnections: this.#badConnections,
+      undeliverableFrames: this.#undeliverableFrames,
+    };
+  }
+
+  /**
+   * Stops listening and receiving; safe to call twice. Each open link writes as many queued frames as its socket will take, and drops the
+   * rest. The sockets get up to closeGraceMs to send the written frames.
+   */
+  close(): Promise<void> {
+    if (this.#state !== 'closed') {
+      this.#state = 'closed';
+      forget(this.#sweeper);
+      this.#sweeper = undefined;
+      for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.close(true);
+      this.#peers.clear();
+      this.#dirty = [];
+      for (const inbound of this.#inbound) inbound.close('this member stops');
+      this.#transport.closeGreeting();
+    }
+    const listening = this.#servers.filter((server) => server.listening);
+    return Promise.all(listening.map((server) => new Promise((resolve) => void server.close(resolve)))).then(() => {});
+  }
+
+  #link(peer: Peer, channel: Channel): TcpLink {
+    const { id, address } = peer.address;
+    const { platform, clusterId, memberId } = this.#options;
+    const link = new TcpLink({
+      peer: peer.address,
+      channel,
+      dial: (ip) => this.#transport.dial(address, ip),
+      callerIp: () => (hasName(address) ? this.#newestFrom(id)?.remoteIp : undefined),
+      provenIp: () => peer.links.get('control')?.provenIp,
+      token: this.#transport.token,
+      platform,
+      limits: this.#limits,
+      jitter: this.#jitter,
+      counters: this.#countersOf(id),
+      versions: this.#versions,
+      marks: () => this.#marks,
+      hello: (speaks, marks) => {
+        const own = helloAddress(this.#options.presentAddress?.() ?? this.#address);
+        return encodeHello(platform, { speaks, clusterId, from: memberId, to: id, channel, address: own, marks });
+      },
+      onUnreachable: () => this.#input?.unreachable(id),
+      onLost: () => this.#probe(id),
+      onVacant: () => {
+        if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone?.(id);
+      },
+      onRefused: (reason, why) => {
+        // Do not report a refusal if a different member answered at this address. The intended peer is merely unreachable.
+        if (reason !== 'other-member') this.#input?.refused(id, reason, why);
+      },
+      trace: this.#trace,
+    });
+    peer.links.set(channel, link);
+    return link;
+  }
+
+  /** Dials a peer at once when its connections have closed, because a refusal then starts an election if the peer was the leader. */
+  #probe(id: number): void {
+    if (!this.#hearsFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
+  }
+
+  /** Whether a connection from the peer is open. Without one, no late frame of a dead leader can undo the sign of its death. */
+  #hearsFrom(id: number): boolean {
+    return this.#newestFrom(id) !== undefined;
+  }
+
+  #newestFrom(id: number): TcpInbound | undefined {
+    return [...this.#inbound].findLast(({ hello }) => hello?.from === id);
+  }
+
+  #accept(socket: Socket): void {
+    if (this.#state === 'closed') {
+      socket.destroy();
+      return;
+    }
+    const { platform, memberId } = this.#options;
+    const inbound = new TcpInbound({
+      socket,
+      platform,
+      limits: this.#limits,
+      memberId,
+      versions: this.#versions,
+      token: this.#transport.token,
+      judge: (hello) => this.#judge(hello),
+      view: (about) => this.#options.view?.(about) ?? new Uint8Array(0),
+      replace: this.#options.replace,
+      onAccepted: (accepted, hello) => this.#accepted(accepted, hello),
+      onFrame: (from, hello, frame) => this.#receive(from, hello, frame),
+      onClosed: (closed, reason, bad) => {
+        this.#inbound.delete(closed);
+        if (bad) this.#badConnections += 1;
+        const { from: peer, channel } = closed.hello ?? {};
+        this.#trace.event('network.inbound-closed', { peer, channel, remote: closed.remoteAddress, reason, bad });
+        this.#forgetCounters();
+        if (peer !== undefined) this.#probe(peer);
+      },
+    });
+    this.#inbound.add(inbound);
+  }
+
+  /**
+   * Refuses members of other clusters, removed members, and connections meant for another member.
+   *
+   * A peer with an unknown member id is accepted, because this member's configuration may be out of date. For example, a recently added
+   * member may have become the leader. This member learns of the addition only from that leader's log entries. Raft decides whether to
+   * accept an unknown peer's messages.
+   */
+  #judge(hello: Hello): RefusalReason | undefined {
+    const theirs = hello.marks ?? NO_MARKS;
+    if (this.#isOtherCluster(hello, theirs)) return 'other-cluster';
+    // Also refuse a peer that claims this member's own id. Such a peer can only be running on a copy of this member's data directory.
+    if (hello.to !== this.#options.memberId || hello.from === hello.to) return 'other-member';
+    if (this.#options.isRemoved(hello.from)) return 'removed';
+    return this.#isForked(theirs) ? 'other-cluster' : undefined;
+  }
+
+  get #marks(): readonly DirectoryMark[] {
+    return this.#options.history?.().marks ?? NO_MARKS;
+  }
+
+  /** Whether the sender has another cluster id or comes from another bootstrap. Reports such a sender. */
+  #isOtherCluster({ clusterId, address, from }: Hello, theirs: readonly DirectoryMark[]): boolean {
+    const own = this.#marks;
+    const isSameId = clusterId === this.#options.clusterId;
+    if (isSameId && !isOtherHistory(own, theirs)) return false;
+    this.#trace.event('network.other-cluster', { clusterId, address });
+    if (isSameId && isDisputed(this.#options.memberId, own, theirs)) this.#input?.refused(from, 'other-directory');
+    return true;
+  }
+
+  /** A fork is not reported as a second cluster, because a leftover member must not stop a member that was forced on purpose. */
+  #isForked(theirs: readonly DirectoryMark[]): boolean {
+    return this.#options.history?.().isForked(theirs) === true;
+  }
+
+  /** Delivers a frame, unless either side has learned since the handshake that the two belong to different histories [M9]. */
+  #receive(inbound: TcpInbound, hello: Hello, frame: Uint8Array): void {
+    const marks = this.#options.history && decodeMarksFrame(frame);
+    if (marks !== undefined) {
+      inbound.marks = marks;
+      this.#compare(inbound, hello);
+    } else if (inbound.comparedWith === this.#marks || this.#compare(inbound, hello)) {
+      this.#input?.frame(hello.from, hello.channel, frame);
+    }
+  }
+
+  /** Closes the connection and returns false if its peer belongs to another history. */
+  #compare(inbound: TcpInbound, hello: Hello): boolean {
+    inbound.comparedWith = this.#marks;
+    if (!this.#isOtherCluster(hello, inbound.marks) && !this.#isForked(inbound.marks)) return true;
+    inbound.close('it belongs to another cluster');
+    return false;
+  }
+
+  #accepted(inbound: TcpInbound, hello: Hello): PeerCounters {
+    // Close this peer's previous connection on the same channel, which may be half-open. Late frames from the old connection must not be
+    // delivered after frames from the new one.
+    for (const other of this.#inbound) {
+      const same = other.hello?.from === hello.from && other.hello.channel === hello.channel;
+      if (same && other !== inbound) other.close('replaced by a newer connection');
+    }
+    const counters = this.#countersOf(hello.from);
+    const own = hello.marks?.find(({ id }) => id === hello.from);
+    const peer = { id: hello.from, address: hello.address };
+    this.#input?.introduced({ peer, version: hello.speaks.highest, mark: own?.mark });
+    for (const link of this.#peers.get(hello.from)?.links.values() ?? []) link.called();
+    return counters;
+  }
+
+  #sweep(): void {
+    for (const peer of this.#peers.values()) for (const link of peer.links.values()) link.sweep();
+    this.#closeRemoved();
+    for (const inbound of this.#inbound) {
+      if (inbound.hello === undefined || this.#compare(inbound, inbound.hello)) inbound.sweep();
+    }
+  }
+
+  /**
+   * Disconnects members that were removed from the cluster. They learn of their removal when they try to reconnect.
+   *
+   * A removed member that is still in the peer list is not disconnected yet, so that outstanding replies can reach it.
+   */
+  #closeRemoved(): void {
+    for (const inbound of this.#inbound) {
+      const from = inbound.hello?.from;
+      if (from !== undefined && this.#options.isRemoved(from) && !this.#peers.has(from)) inbound.close('removed');
+    }
+  }
+
+  #countersOf(id: number): PeerCounters {
+    const known = this.#counters.get(id);
+    if (known !== undefined) return known;
+    const counters = peerCounters();
+    this.#counters.set(id, counters);
+    return counters;
+  }
+
+  /** Forgets counters of members that are neither peers nor connected. */
+  #forgetCounters(): void {
+    const present = new Set(this.#peers.keys());
+    for (const { hello } of this.#inbound) if (hello !== undefined) present.add(hello.from);
+    for (const id of this.#counters.keys()) if (!present.has(id)) this.#counters.delete(id);
+  }
+}
+
+/** Connects the link, unless it is a snapshot link, which connects on demand. */
+function dialUnlessOnDemand(link: TcpLink): void {
+  if (!link.onDemand) link.dial();
+}

@@ -1,0 +1,217 @@
+/** Tests that members with a join token talk only to those that prove it, and how far old releases are excused. */
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
+import { type TestContext, test } from 'node:test';
+import { TlsCredentials } from '@quorate/io/tls';
+import { freePorts, TestCa, waitUntil } from '@quorate/testkit';
+import { decodeAnswer, encodeAnswer, encodeQuery, envelope, HandshakeReader } from '../../src/tcp/handshake.js';
+import { JoinToken } from '../../src/tcp/join-token.js';
+import type { TcpNetworkOptions } from '../../src/tcp/network.js';
+import { askPeer, QueryListener } from '../../src/tcp/query.js';
+import { plainTransport, type Transport } from '../../src/tcp/sockets.js';
+import { TlsTransport } from '../../src/tcp/tls-sockets.js';
+import { VERSIONS } from '../../src/wire/versions.js';
+import { platform } from '../wire/platform.js';
+import { frameOf, helloBytes, knock, TestMember } from './support.js';
+
+const TOKEN = 'the-token-of-all-members';
+const OTHER = 'the-token-of-other-members';
+const OLD = { lowest: 1, highest: 3 };
+const VIEW = Buffer.from('the view');
+const LIMITS = { keepaliveMs: 20, backoffMaxMs: 50 };
+
+function having(token: string, isOptional = false): Transport {
+  return {
+    ...plainTransport,
+    token: new JoinToken({ token, isOptional, versionMax: VERSIONS.highest, onRefused: () => {} }),
+  };
+}
+
+async function start(t: TestContext, id: number, options: Partial<TcpNetworkOptions> = {}): Promise<TestMember> {
+  const member = await TestMember.start(id, { view: () => VIEW, limits: LIMITS, ...options });
+  t.after(() => member.network.close());
+  return member;
+}
+
+function acquaint(...members: readonly TestMember[]): void {
+  for (const member of members) member.network.setPeers(members);
+}
+
+async function reaches(from: TestMember, to: TestMember, text = `from ${from.id}`): Promise<void> {
+  await waitUntil(() => {
+    from.send(to.id, 'control', text);
+    return to.texts('control').includes(text);
+  }, `${from.id} reaches ${to.id}`);
+}
+
+/** Waits for the member's next failed dial, and returns its reason. */
+async function dialFailure(member: TestMember): Promise<unknown> {
+  const failed = (): unknown => member.log.events.find(({ name }) => name === 'network.dial-failed')?.['reason'];
+  await waitUntil(() => failed() !== undefined, 'a dial fails');
+  return failed();
+}
+
+async function viewAt(address: string, transport: Transport): Promise<string> {
+  return Buffer.from(await askPeer(platform, address, 0, 30_000, undefined, transport)).toString();
+}
+
+/** Sends bytes, and returns all that the member sends before it closes the connection. */
+async function refusalOf(member: TestMember, bytes: Uint8Array): Promise<Buffer> {
+  const visitor = await knock(member.port);
+  visitor.socket.write(bytes);
+  await waitUntil(visitor.closed, 'the member closes the connection');
+  return visitor.bytes();
+}
+
+async function serving(t: TestContext, onSocket: (socket: Socket) => void): Promise<string> {
+  const server = createServer((socket) => onSocket(socket.on('error', () => {})));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => server.close());
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
+
+test('members with the same token exchange frames and views', async (t) => {
+  const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: having(TOKEN) })];
+  acquaint(a, b);
+  await Promise.all([reaches(a, b), reaches(b, a)]);
+  assert.equal(await viewAt(a.address, having(TOKEN)), 'the view');
+});
+
+for (const [what, transport, ours, theirs] of [
+  ['no token', () => plainTransport, 'it has no join token', 'it needs a join token, and this member has none'],
+  ['another token', () => having(OTHER), 'it has another join token', 'it has another join token'],
+] as const) {
+  test(`a member with ${what} neither sends nor receives, and both sides say why`, async (t) => {
+    const [a, b] = [await start(t, 1, { transport: having(TOKEN) }), await start(t, 2, { transport: transport() })];
+    acquaint(a, b);
+    a.send(2, 'control', 'secret');
+    b.send(1, 'control', 'forged');
+    assert.deepEqual([await dialFailure(a), await dialFailure(b)], [ours, theirs]);
+    assert.deepEqual([a.log.introduced, a.log.received, b.log.received], [[], [], []]);
+    await assert.rejects(viewAt(a.address, transport()), { message: theirs });
+    await assert.rejects(viewAt(b.address, having(TOKEN)), { message: ours });
+  });
+}
+
+test('a member that is bootstrapping shows its view only for the token', async (t) => {
+  const [port = 0] = await freePorts(1);
+  const listener = new QueryListener(platform, () => VIEW, undefined, having(TOKEN));
+  await listener.listen({ host: '127.0.0.1', port });
+  t.after(() => listener.close());
+  assert.equal(await viewAt(`127.0.0.1:${port}`, having(TOKEN)), 'the view');
+  await assert.rejects(viewAt(`127.0.0.1:${port}`, plainTransport), /it needs a join token/);
+});
+
+test('a recorded handshake is good in neither direction, and does not hold the token', async (t) => {
+  const a = await start(t, 1, { transport: having(TOKEN) });
+  const [sent, received]: [Buffer[], Buffer[]] = [[], []];
+  const relay = await serving(t, (socket) => {
+    const onward = connect(a.port, '127.0.0.1').on('error', () => {});
+    socket.on('data', (chunk: Buffer) => sent.push(chunk)).pipe(onward);
+    onward.on('data', (chunk: Buffer) => received.push(chunk)).pipe(socket);
+  });
+  assert.equal(await viewAt(relay, having(TOKEN)), 'the view');
+  assert.ok(!Buffer.concat([...sent, ...received]).includes(TOKEN));
+  const replayed = await refusalOf(a, Buffer.concat(sent));
+  assert.deepEqual(replayed.subarray(-12), Buffer.from(envelope(platform, 'confirmation', new Uint8Array(0))));
+  const recording = await serving(t, (socket) => socket.resume().write(Buffer.concat(received)));
+  await assert.rejects(viewAt(recording, having(TOKEN)), /another join token/);
+});
+
+test('frames in place of a proof, and a proof that is cut short, are refused', async (t) => {
+  const a = await start(t, 1, { transport: having(TOKEN) });
+  for (const after of [frameOf('forged'), envelope(platform, 'proof', new Uint8Array(3))]) {
+    await refusalOf(a, Buffer.concat([helloBytes({ to: 1 }), after]));
+  }
+  assert.deepEqual([a.log.introduced, a.log.received], [[], []]);
+});
+
+test('an old release is served during an upgrade, and cut off once the cluster is at version 4', async (t) => {
+  let version = 3;
+  const upgraded = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => version });
+  const old = await start(t, 2, { versions: OLD });
+  acquaint(upgraded, old);
+  await Promise.all([reaches(upgraded, old), reaches(old, upgraded)]);
+  assert.equal(await viewAt(upgraded.address, plainTransport), 'the view');
+  version = 4;
+  await waitUntil(() => old.log.refused.length > 0, 'the old release is refused');
+  assert.match(old.log.refused[0]?.why ?? '', /speaks versions 1 to 3, the other one versions 4 to /);
+  await waitUntil(() => old.network.stats().inboundConnections === 0, 'it receives nothing more');
+  await assert.rejects(viewAt(upgraded.address, plainTransport), /it needs a join token/);
+  const answer = new HandshakeReader(platform, 'answer').push(
+    await refusalOf(upgraded, helloBytes({ to: 1, speaks: OLD })),
+  );
+  assert.equal(decodeAnswer(answer?.body ?? VIEW).refusal, 'version');
+});
+
+test('a member that is catching up admits no caller who claims to be old, since none of its peers is', async (t) => {
+  const joining = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 1 });
+  const claim = Buffer.concat([helloBytes({ to: 1, speaks: OLD }), frameOf('forged')]);
+  await refusalOf(joining, claim);
+  const leader = await start(t, 2, { transport: having(TOKEN) });
+  acquaint(joining, leader);
+  await reaches(joining, leader);
+  await refusalOf(joining, claim);
+  assert.deepEqual(joining.log.received, []);
+});
+
+test('a refusal without a proof does not tell a member that it was removed', async (t) => {
+  const a = await start(t, 1, { transport: having(TOKEN), clusterVersion: () => 4 });
+  const removed = encodeAnswer(platform, { speaks: OLD, from: 2, refusal: 'removed' });
+  a.network.setPeers([{ id: 2, address: await serving(t, (socket) => socket.resume().write(removed)) }]);
+  assert.match(String(await dialFailure(a)), /cannot prove the join token/);
+  assert.deepEqual(a.log.refused, []);
+});
+
+test('while the proof is optional, a member talks to those with no token, another one and the same', async (t) => {
+  for (const transport of [plainTransport, having(OTHER, true), having(TOKEN)]) {
+    const [a, b] = [await start(t, 1, { transport: having(TOKEN, true) }), await start(t, 2, { transport })];
+    acquaint(a, b);
+    await Promise.all([reaches(a, b), reaches(b, a)]);
+  }
+});
+
+test('verified certificates replace the token, and unverified ones do not', async (t) => {
+  const ca = new TestCa(t);
+  const { certFile, keyFile } = ca.issue('member', 'server');
+  const pair = async (
+    trust: { readonly caFile: string } | { readonly verifyServers: false },
+  ): Promise<readonly [TestMember, TestMember]> => {
+    const credentials = await TlsCredentials.load({ certFile, keyFile, ...trust });
+    t.after(() => credentials.close());
+    const secure = (id: number, token: string): Promise<TestMember> =>
+      start(t, id, {
+        transport: new TlsTransport(credentials, { refused: () => {}, failed: () => {} }, having(token).token),
+      });
+    const members = [await secure(1, TOKEN), await secure(2, OTHER)] as const;
+    acquaint(...members);
+    return members;
+  };
+  await reaches(...(await pair({ caFile: ca.caFile })));
+  assert.equal(await dialFailure((await pair({ verifyServers: false }))[0]), 'it has another join token');
+});
+
+test('an old release is served where only the dialling side verifies a certificate', async (t) => {
+  const ca = new TestCa(t);
+  const { certFile, keyFile } = ca.issue('member', 'server');
+  const credentials = await TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile, requireCertificate: false });
+  t.after(() => credentials.close());
+  const events = { refused: () => {}, failed: () => {} };
+  const transport = new TlsTransport(credentials, events, having(TOKEN).token);
+  const upgraded = await start(t, 1, { transport, clusterVersion: () => 3 });
+  const old = await start(t, 2, { transport: new TlsTransport(credentials, events), versions: OLD });
+  acquaint(upgraded, old);
+  await Promise.all([reaches(upgraded, old), reaches(old, upgraded)]);
+});
+
+test('while the proof is optional, a stranger still gets nothing from which to guess the token', async (t) => {
+  const transport = having(TOKEN, true);
+  const a = await start(t, 1, { transport });
+  const [query, nonce] = [encodeQuery(platform, 0), new Uint8Array(16)];
+  const received = await refusalOf(a, Buffer.concat([query, envelope(platform, 'proof', nonce)]));
+  const challenge = new HandshakeReader(platform, 'challenge').push(received) ?? assert.fail('no challenge');
+  const { body } = new HandshakeReader(platform, 'confirmation').push(challenge.rest) ?? assert.fail('no confirmation');
+  assert.equal(body.length, 32);
+  assert.equal(transport.token?.isProof(body, 'acceptor', [query, challenge.body, nonce]), false);
+});

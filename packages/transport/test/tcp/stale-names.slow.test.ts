@@ -1,0 +1,143 @@
+/** Member 2 runs at 127.0.0.1 and dials member 1, whose lookup of member 2's name still gives an old result. */
+import assert from 'node:assert/strict';
+import dns from 'node:dns';
+import type { LookupFunction } from 'node:net';
+import { describe, it, type TestContext } from 'node:test';
+import { CHANNELS } from '@quorate/io';
+import { TlsCredentials } from '@quorate/io/tls';
+import { TestCa, waitUntil } from '@quorate/testkit';
+import { withoutAddress } from '@quorate/testkit/common/abilities';
+import { JoinToken } from '../../src/tcp/join-token.js';
+import type { TcpNetworkOptions } from '../../src/tcp/network.js';
+import { lookupOf, plainTransport, type Transport } from '../../src/tcp/sockets.js';
+import { TlsTransport } from '../../src/tcp/tls-sockets.js';
+import { VERSIONS } from '../../src/wire/versions.js';
+import { TestMember } from './support.js';
+
+const OLD_IP = '127.0.0.2';
+const HOUR_MS = 3_600_000;
+const skip = await withoutAddress(OLD_IP);
+let names = 0;
+
+type Options = Partial<TcpNetworkOptions>;
+
+/** Returns a new name that `lookup` resolves. */
+function nameWith(t: TestContext, lookup: LookupFunction): string {
+  names += 1;
+  const name = `two-${names}.test`;
+  const real = dns.lookup as LookupFunction;
+  t.mock.method(dns, 'lookup', (...call: Parameters<LookupFunction>) => (call[0] === name ? lookup : real)(...call));
+  return name;
+}
+
+/** No timeout of the member can help a test along. */
+async function start(t: TestContext, id: number, options: Options = {}): Promise<TestMember> {
+  const limits = { handshakeTimeoutMs: HOUR_MS, silenceMs: HOUR_MS, backoffMaxMs: 40, ...options.limits };
+  const member = await TestMember.start(id, { ...options, limits });
+  t.after(() => member.network.close());
+  return member;
+}
+
+function introduce(one: TestMember, two: TestMember, name: string): void {
+  one.network.setPeers([{ id: 2, address: `${name}:${two.port}` }]);
+  two.network.setPeers([one]);
+}
+
+function count(member: TestMember, event: string): number {
+  return member.log.events.filter(({ name }) => name === `network.${event}`).length;
+}
+
+async function reaches(one: TestMember, two: TestMember, connections = 2): Promise<void> {
+  await waitUntil(() => count(one, 'connected') >= connections, 'member 1 connects');
+  for (const channel of CHANNELS) one.send(2, channel, channel);
+  await waitUntil(() => CHANNELS.every((channel) => two.texts(channel).includes(channel)), 'every channel delivers');
+}
+
+function withToken(token: string): Transport {
+  const options = { token, isOptional: false, versionMax: VERSIONS.highest, onRefused: (): void => {} };
+  return { ...plainTransport, token: new JoinToken(options) };
+}
+
+async function withTls(t: TestContext, ca: TestCa, host: string, failures: string[] = []): Promise<Transport> {
+  const { certFile, keyFile } = ca.issue(host, 'server', [host, '127.0.0.1']);
+  const credentials = await TlsCredentials.load({ certFile, keyFile, caFile: ca.caFile });
+  const transport = new TlsTransport(credentials, { refused: () => {}, failed: (_, why) => void failures.push(why) });
+  t.after(() => {
+    transport.close();
+    credentials.close();
+  });
+  return transport;
+}
+
+const unknown: LookupFunction = (_name, _options, done) => void setImmediate(() => done(new Error('ENOTFOUND'), ''));
+
+describe('a peer with a stale name', { skip }, () => {
+  const faults: Record<string, { lookup?: LookupFunction; heir?: Options }> = {
+    'never connects': { lookup: () => {} },
+    'has no address': { lookup: unknown },
+    refuses: {},
+    'leads to another member': { heir: {} },
+    'leads to another cluster': { heir: { clusterId: 78, memberId: 2 } },
+  };
+  for (const [fault, { lookup = lookupOf(OLD_IP), heir }] of Object.entries(faults)) {
+    for (const proof of ['nothing', 'a token', 'TLS']) {
+      it(`is reached with ${proof} as proof, if the name ${fault}`, async (t) => {
+        const name = nameWith(t, lookup);
+        const ca = new TestCa(t, 'ca');
+        const as = async (host: string): Promise<Options> => {
+          if (proof === 'nothing') return {};
+          return { transport: proof === 'TLS' ? await withTls(t, ca, host) : withToken('secret') };
+        };
+        const [one, two] = [await start(t, 1, await as('one.test')), await start(t, 2, await as(name))];
+        const old = { listenHost: OLD_IP, listenPort: two.port };
+        if (heir !== undefined) await start(t, 3, { ...(await as('three.test')), ...old, ...heir });
+        introduce(one, two, name);
+        await reaches(one, two);
+      });
+    }
+  }
+
+  it('is reached although the connections to its old address never closed', async (t) => {
+    let isGone = false;
+    const name = nameWith(t, (...call) => (isGone ? unknown : lookupOf(OLD_IP))(...call));
+    const limits = { keepaliveMs: 20 };
+    const [one, two] = [await start(t, 1, { limits }), await start(t, 2, { limits })];
+    await start(t, 2, { listenHost: OLD_IP, listenPort: two.port, limits: { keepaliveMs: HOUR_MS / 3 } });
+    one.network.setPeers([{ id: 2, address: `${name}:${two.port}` }]);
+    await waitUntil(() => count(one, 'connected') === 2, 'member 1 connects to the old address');
+    isGone = true;
+    two.network.setPeers([one]);
+    await reaches(one, two, 4);
+  });
+
+  it('needs a certificate for its name, not for the IP address', async (t) => {
+    const ca = new TestCa(t, 'ca');
+    const failures: string[] = [];
+    const one = await start(t, 1, { transport: await withTls(t, ca, 'one.test', failures) });
+    const two = await start(t, 2, { transport: await withTls(t, ca, 'three.test') });
+    const name = nameWith(t, unknown);
+    introduce(one, two, name);
+    await waitUntil(() => failures.length > 0, 'the certificate is refused');
+    assert.match(failures.join(), /for other names/);
+    assert.equal(count(one, 'connected'), 0);
+  });
+
+  const strangers: Record<string, () => Options> = {
+    'another cluster': () => ({ clusterId: 78, transport: withToken('secret') }),
+    'a process without the token': () => ({ memberId: 2 }),
+  };
+  for (const [who, options] of Object.entries(strangers)) {
+    it(`is reached by a slow name if it dials through a NAT whose address leads to ${who}`, async (t) => {
+      const name = nameWith(t, (...call) => void setTimeout(() => lookupOf(OLD_IP)(...call), isSlow ? 600 : 0));
+      let isSlow = true;
+      const one = await start(t, 1, { transport: withToken('secret') });
+      const stranger = await start(t, 3, options());
+      const two = await start(t, 2, { transport: withToken('secret'), listenHost: OLD_IP, listenPort: stranger.port });
+      introduce(one, two, name);
+      await waitUntil(() => count(one, 'connected') === 2, 'member 1 connects');
+      isSlow = false;
+      await reaches(one, two);
+      assert.deepEqual([stranger.log.received, one.log.refused, one.log.gone], [[], [], []]);
+    });
+  }
+});
