@@ -1,16 +1,16 @@
 /**
- * Tells another thread whether the main thread is waiting for a disk, because the main thread cannot say so itself.
+ * Lets a watchdog thread see whether the main thread is blocked in a disk write, which the main thread cannot report itself.
  *
- * That thread costs several megabytes, so it runs only while writes are frequent. Rare writes gain little from blocking, and go to the
+ * The watchdog costs several megabytes, so it runs only while writes are frequent. Rare writes gain little from blocking, and go to the
  * thread pool instead.
  */
 
-/** The observer begins after this many writes within PERIOD_MS. */
+/** The watchdog thread starts after this many writes within PERIOD_MS. */
 export const FREQUENT_WRITES = 100;
 const PERIOD_MS = 10_000;
 
 let observe: ((counter: Int32Array) => void) | undefined;
-/** Counts the beginnings and ends of blocking writes, so it is odd during a write. Undefined while nobody observes. */
+/** Counts the beginnings and ends of blocking writes, so it is odd during a write. Undefined while no watchdog runs. */
 let counter: Int32Array | undefined;
 /** The value that this thread last gave the counter. */
 let count = 0;
@@ -25,7 +25,7 @@ export function observeBlockingWrites(listener: (counter: Int32Array) => void): 
   observe = listener;
 }
 
-/** Returns false if the write must not block, because nobody would notice its hang. */
+/** Returns false if the write must not block the main thread, because no watchdog would detect a hang. */
 export function beginBlockingWrite(nowMs: number): boolean {
   if (observe === undefined || advance()) return true;
   if (nowMs - periodMs > PERIOD_MS) [periodMs, writes] = [nowMs, 0];
@@ -40,7 +40,7 @@ export function endBlockingWrite(): void {
   advance();
 }
 
-/** Returns false if nobody observes the counter. */
+/** Increments the counter. Returns false if no watchdog observes it. */
 function advance(): boolean {
   const next = (count + 1) | 0;
   if (counter !== undefined && Atomics.compareExchange(counter, 0, count, next) !== count) counter = undefined;

@@ -1,11 +1,11 @@
 /**
- * A claim is a lock file that a process creates to show that it is using, or acquiring, a data directory.
+ * Reads lock files. A process creates one to show that it is using, or acquiring, a data directory.
  *
- *   lock-<process id>-<random digits>        the claim: a description of the process, as JSON; renewed each second
- *   lock-<process id>-<random digits>.held   the file that carries the claim's kernel lock (kernel-lock.ts)
- *   lock-<process id>-<random digits>.taken  a claim that another process has revoked
+ *   lock-<process id>-<random digits>        the lock file: a description of the process, as JSON; renewed each second
+ *   lock-<process id>-<random digits>.held   the file that carries the kernel lock (kernel-lock.ts)
+ *   lock-<process id>-<random digits>.taken  a lock file that another process has revoked
  *
- * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the claim of a
+ * Quorate 0.1.0 uses the same file names and understands the first three JSON fields. A 0.1.0 process therefore respects the lock file of a
  * newer Quorate version, provided that both processes run in the same container.
  */
 import { existsSync, readdirSync, readFileSync, statfsSync, unlinkSync } from 'node:fs';
@@ -26,7 +26,7 @@ export interface DirectoryClaim {
   readonly isLocal?: boolean | undefined;
   /** True if the process that wrote the lock file also took a kernel lock. */
   readonly isHeld?: boolean;
-  /** True if other processes can attach to this process's member. Also true in place of a lock file that cannot be read yet. */
+  /** True if other processes can attach to this process's member. Assumed true if the lock file cannot be read yet. */
   readonly mayAttach?: boolean;
 }
 
@@ -52,12 +52,11 @@ export function ownClaim(folder: string, isHeld: boolean): DirectoryClaim {
   return { pid, startTime: startTimeOf(pid), boot: currentBoot(), host: hostname(), isLocal: isLocal(folder), isHeld };
 }
 
-/** Names of the lock files (claims) in the directory. */
+/** Names of the lock files in the directory, without the `.held` and `.taken` variants. */
 export function claimsIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => CLAIM_NAME.test(name));
 }
 
-/** Names of the lock files that another process has revoked. */
 export function takenIn(folder: string): readonly string[] {
   return readdirSync(folder).filter((name) => name.endsWith(TAKEN_SUFFIX) && isClaim(name));
 }

@@ -1,16 +1,17 @@
 /**
  * Locks a data directory, so that at most one member uses it. The lock works across threads, processes, containers and machines.
  *
- * A process first takes a kernel lock and writes its own lock file, called a claim (directory-claim.ts). The process then checks all other
- * claims. If two processes start at the same time, at least the later one sees the other's claim and gives up.
+ * A process first takes a kernel lock and writes its own lock file (directory-claim.ts). The process then checks all other lock files. If
+ * two processes start at the same time, at least the later one sees the other's file and gives up.
  *
- * Any process may remove the claim of a process that has ended. File names are never reused, so a newer claim cannot be removed by mistake.
+ * Any process may remove the lock file of a process that has ended. File names are never reused, so a newer file cannot be removed by
+ * mistake.
  *
  * Kernel locks are visible to all processes and containers on one machine, but not to other machines that share the directory. To show
- * those machines that it is alive, the holder regularly updates its claim's mtime (ownership/ownership.ts). Another machine may revoke
- * the claim only after `stillMs` without such a renewal (ownership/takeover.ts).
+ * those machines that it is alive, the holder regularly updates its lock file's mtime (ownership/ownership.ts). Another machine may revoke
+ * the file only after `stillMs` without such a renewal (ownership/takeover.ts).
  *
- * A holder whose claim is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
+ * A holder whose lock file is gone has lost the directory for good, because it cannot tell a cleanup from a move or a restore.
  */
 import { randomInt } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
@@ -62,7 +63,7 @@ export class DirectoryInUse extends DiskError {
 
 const STILL_MS = 10_000;
 const LOOK_MS = 250;
-/** Share of `stillMs` after which a wait is explained. A live owner has renewed its lock file by then. */
+/** Fraction of `takeoverTimeoutMs` after which a warning explains the wait. A live owner has renewed its lock file by then. */
 const SILENT_SHARE = 0.2;
 /**
  * Number of attempts to lock the directory, with a random pause between attempts. Retries are needed because two processes that start
@@ -71,8 +72,8 @@ const SILENT_SHARE = 0.2;
 const ATTEMPTS = 3;
 const PAUSE_MS_MAX = 150;
 /**
- * Milliseconds for which a holder without a lock file stands still before it reports the loss. A test may be removing the parent directory
- * too, and that removal would fail if the member saved its backup there meanwhile.
+ * Milliseconds between finding the lock file gone and reporting the loss. A test may be removing the parent directory too, and that removal
+ * would fail if the member saved its backup there meanwhile.
  */
 const LOSS_PAUSE_MS = 500;
 
@@ -82,7 +83,7 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
   for (let attempt = 1; ; attempt += 1) {
     let lock: ClaimedDirectory | undefined;
     try {
-      // Look before claiming, because a claim without a chance could still make another process give up.
+      // Check before writing a lock file, because even a failing attempt's file could make another process give up.
       await refuseLiving(folder, claimsIn(folder), ownClaim(folder, false));
       lock = new ClaimedDirectory(folder, await OwnClaim.write(folder, options.mayAttach === true), options);
       await lock.refuseOthers(options.stillMs ?? STILL_MS);

@@ -1,7 +1,7 @@
 /**
- * Notices a disk that hangs. FileDisk registers each operation here, and look() reports the oldest one once it has exceeded the timeout.
+ * Detects a disk that hangs. FileDisk registers each operation here, and check() reports the oldest one once it has exceeded the timeout.
  *
- * An idle member writes nothing, and would learn of a dead disk only when it is needed. So look() asks for a probe when no operation has
+ * An idle member writes nothing, and would learn of a dead disk only when it is needed. So check() asks for a probe when no operation has
  * ended for a while.
  */
 import type { Clock } from '../interfaces/clock.js';
@@ -16,7 +16,7 @@ export interface PendingDiskOperation {
   readonly operation: string;
   readonly file: string;
   readonly begunMs: number;
-  /** Whether an earlier look has seen the operation. The first look after a pause of the process finds every operation old. */
+  /** Whether an earlier check() has seen the operation. Avoids false alarms after a process pause, which makes every operation seem old. */
   isSeen: boolean;
 }
 
@@ -24,7 +24,7 @@ export interface DiskWatchOptions {
   readonly directory: string;
   readonly timeoutMs: number;
   readonly trace: Tracer;
-  /** Begins an operation that needs the disk. */
+  /** Starts a disk operation, to test whether an idle disk responds. */
   probe(): void;
 }
 
@@ -42,7 +42,7 @@ export class DiskWatch {
     this.#endedMs = clock.nowMs();
   }
 
-  /** Nothing is reported before this call. The caller must then call look() several times per timeout. */
+  /** Nothing is reported before this call. The caller must then call check() several times per timeout. */
   start(options: DiskWatchOptions): void {
     this.#options = options;
   }
@@ -71,7 +71,7 @@ export class DiskWatch {
     if (this.#hung === undefined) this.#report('disk-recovered', ended);
   }
 
-  /** Call this after the main thread itself has waited for the operation that began last. No look could run meanwhile. */
+  /** Reports that the newest operation has blocked the main thread, so check() could not run meanwhile. */
   blocked(milliseconds: number): void {
     if (milliseconds >= (this.#options?.timeoutMs ?? Number.POSITIVE_INFINITY)) this.#hung ??= this.#running.at(-1);
   }

@@ -43,7 +43,10 @@ import { toDiskError } from './to-disk-error.js';
 const OPEN_FILES_MAX = 32;
 /** Maximum size of a blocking write on the main thread. */
 const BRIEF_WRITE_BYTES_MAX: number = 16 * 1024;
-/** Operations that always confirm the lock first. They go by path, where an operator may just have put another directory, or left none. */
+/**
+ * Operations that always confirm the directory lock first. They use a path rather than an open file, and an operator may just have replaced
+ * or removed the directory at that path.
+ */
 const BY_PATH: ReadonlySet<string> = new Set(['make directory', 'create', 'rename', 'remove']);
 
 interface OpenFile {
@@ -74,7 +77,7 @@ const SYNCED_WRITES: number | undefined = operatingSystem().hasSyncedWrites
 
 export class FileDisk implements Disk {
   readonly watch: DiskWatch = new DiskWatch(systemClock);
-  /** The directory's path without symbolic links, which a deploy may point elsewhere. */
+  /** The directory's real path. Symbolic links are resolved, because a deployment may repoint them. */
   readonly root: string;
   readonly #order = new PathOrder();
   readonly #removal = new GradualRemoval();
@@ -233,7 +236,7 @@ export class FileDisk implements Disk {
     this.#syncWhole('sync directory', directory, done);
   }
 
-  /** Syncs a file with its metadata, to see whether the disk responds. A failure is left to the next operation that matters. */
+  /** Syncs a file with its metadata, to see whether the disk responds. Ignores errors, which the next real operation will report. */
   probe(path: string): void {
     if (!this.#closed && this.#closing === undefined) this.#syncWhole('sync', path, () => {});
   }

@@ -63,8 +63,8 @@ function dropBytes(chunks: readonly Uint8Array[], count: number): readonly Uint8
 /**
  * Writes zeros one piece at a time, so that writes to the log always find a free thread in Node's pool.
  *
- * Each piece takes at least one event loop turn, so a busy event loop slows this function down. To compensate, the function then writes
- * larger pieces: the next log file must be ready before the current one is full.
+ * Each piece takes at least one event loop iteration, so a busy event loop slows this function down. To compensate, the function then
+ * writes larger pieces: the next log file must be ready before the current one is full.
  */
 function writeZeros(fd: number, offset: number, end: number, pieceBytes: number, finished: FileCallback): void {
   zeros ??= new Uint8Array(ZEROS_BYTES);

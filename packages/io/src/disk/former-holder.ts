@@ -61,7 +61,7 @@ export class FormerHolders implements ForeignClaims {
   async shutOut(confirm: () => Promise<void>): Promise<void> {
     const taken = takenIn(this.#folder);
     if (taken.length === 0) return;
-    // take() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former owner could still
+    // revoke() revoked the former owners' lock files by renaming them. Now delete those files, because on NFS a former owner could still
     // renew a renamed file through a cached file handle.
     //
     // The renamed files are also the only sign of an unfinished takeover, so create a marker file first. If this process crashes, the

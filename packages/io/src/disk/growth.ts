@@ -1,11 +1,11 @@
-/** Limits a wait for the disk by the time without progress, because a large store on a slow disk outlasts any limit on the whole time. */
+/** Waits for disk work with a timeout on stalls. A total timeout would not do, because a large store on a slow disk can exceed any. */
 import { readdir, stat } from 'node:fs/promises';
 import { join } from 'node:path';
 import { forget, repeatedly } from '../system/timers.js';
 
 const LOOKS_PER_STALL = 10;
 
-/** Waits for `work`, until the directory has reached no new peak size for `stallMs`. Attempts that keep failing reach none. */
+/** Waits for `work`, but gives up once the directory has reached no new peak size for `stallMs`. Failing retries set no new peak. */
 export async function whileGrowing(dir: string, stallMs: number, work: Promise<void>): Promise<void> {
   let peakBytes = 0;
   let idleLooks = 0;
@@ -22,7 +22,7 @@ export async function whileGrowing(dir: string, stallMs: number, work: Promise<v
   forget(timer);
 }
 
-/** An entry that cannot be read, such as `lost+found`, counts as empty. */
+/** Total bytes under `path`. An unreadable entry, such as `lost+found`, counts as empty. */
 async function sizeOf(path: string): Promise<number> {
   try {
     const stats = await stat(path);

@@ -9,7 +9,7 @@ import { mkdir, open, readdir, stat } from 'node:fs/promises';
 import { dirname, relative, sep } from 'node:path';
 import { operatingSystem } from '../system/operating-system.js';
 
-/** Creates the directory, but never its ancestor `below`. On failure, rejects with an error that names the path and the cause. */
+/** Creates the directory, and its missing parents below `base`. On failure, rejects with an error that names the path and the cause. */
 export async function makeFolder(folder: string, below?: string): Promise<void> {
   if (below === undefined) await refuseTilde(folder);
   const missing = await missingFolders(folder, async (path) => path === below || (await isFolder(path)));

@@ -1,4 +1,4 @@
-/** This process's claim to a data directory: the lock file and its kernel lock. directory-lock.ts decides whether the claim counts. */
+/** This process's lock file in a data directory, with its kernel lock. directory-lock.ts decides whether the process gets the directory. */
 import { randomInt } from 'node:crypto';
 import { type FSWatcher, utimes, watch, writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -7,9 +7,9 @@ export interface Clock {
   nowMs(): number;
 }
 
-/** The machine's other clocks, which only the TTLs of keys depend on (core/src/maintenance/date-marks.ts). */
+/** The machine's wall clock and uptime. Only the TTLs of keys depend on them (core/src/maintenance/date-marks.ts). */
 export interface Calendar {
-  /** Milliseconds since 1970. The date may be wrong, and may jump. */
+  /** Milliseconds since 1970. The wall clock may be wrong, and may jump. */
   dateMs(): number;
   /** Milliseconds since the machine started, including the time in which it was suspended. 0 if unknown. */
   uptimeMs(): number;

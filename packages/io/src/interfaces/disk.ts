@@ -1,14 +1,13 @@
 /**
- * The Disk seam: files of one data directory, by relative path with `/`.
+ * The I/O interface to the files of one data directory. Paths are relative and use `/`.
  *
- * Reads are synchronous and happen only while a member starts, before it serves anybody. Everything that writes is
- * asynchronous: it returns at once and calls `done` later, never from within the call, exactly once, unless the disk hangs
- * (then never). Operations on one path take effect in the order in which they were given; operations on different paths in any order.
+ * Reads are synchronous and happen only while a member starts, before it serves requests. All modifying operations are asynchronous: they
+ * call `done` exactly once, never from within the call, and not at all if the disk hangs. Operations on one path take effect in call order;
+ * operations on different paths in any order.
  *
- * What a caller may assume after a crash: what was written and synced before is there, byte for byte. Anything written and not
- * synced may be there, in part, in any subset of 512-byte sectors, or not at all. A created, renamed or removed file is surely
- * there (gone) only after syncDirectory. A failed sync means that the data may be lost even if a later sync succeeds: the
- * caller must stop.
+ * After a crash, synced data is intact. Any subset of the 512-byte sectors of unsynced data may survive. Creating, renaming or removing a
+ * file is durable only after syncDirectory(). After a failed sync, the data may be lost even if a later sync succeeds, so the caller must
+ * stop.
  */
 export interface Disk {
   /**
@@ -19,22 +18,22 @@ export interface Disk {
   /** Size in bytes. Throws DiskError `not-found`. */
   size(path: string): number;
   /**
-   * Exactly `length` bytes from `offset`, or fewer at the end of the file. The array returned may be a part of `into`, which the caller
-   * has no more use for: reading a long file into the same memory again and again spares the collector as much garbage as there is file.
+   * Reads exactly `length` bytes from `offset`, or fewer at the end of the file. The result may be a view of the scratch buffer `into`.
+   * Reusing one buffer for a long file avoids creating garbage as large as the file.
    */
   read(path: string, offset: number, length: number, into?: Uint8Array): Uint8Array;
 
   makeDirectory(directory: string, done: DiskDone): void;
-  /** Makes an empty file, replacing what was there, and reserves `sizeBytes` of zeros, so that later writes within need not grow it. */
+  /** Creates or replaces a file, and preallocates `sizeBytes` of zeros so that later writes in that range need not grow it. */
   create(path: string, sizeBytes: number, done: DiskDone): void;
   /** Writes the chunks one after the other from `offset` on; the file grows if need be. The chunks must not change until `done`. */
   write(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void;
   /** Makes what was written to this file durable (fdatasync). */
   sync(path: string, done: DiskDone): void;
-  /** write() and then sync() as one operation, which a disk may be able to do in one step. The error may be of either. */
+  /** write() and then sync() as one operation, which a disk may be able to do in one step. Either part may fail. */
   writeSynced(path: string, offset: number, chunks: readonly Uint8Array[], done: DiskDone): void;
   truncate(path: string, sizeBytes: number, done: DiskDone): void;
-  /** Atomically, replacing `to` if it exists. */
+  /** Renames atomically, replacing `to` if it exists. */
   rename(from: string, to: string, done: DiskDone): void;
   remove(path: string, done: DiskDone): void;
   /** Makes creations, renames and removals in this directory durable. */
@@ -46,7 +45,7 @@ export type DiskDone = (error: DiskError | undefined) => void;
 /** `not-found`, `full` (no space left), `io` (the device failed: what was written may be lost), `denied`. */
 export type DiskErrorCode = 'not-found' | 'full' | 'io' | 'denied';
 
-/** An operating error of the disk, naming operation and path. */
+/** A failed disk operation, with its name and path. */
 export class DiskError extends Error {
   readonly code: DiskErrorCode;
   readonly operation: string;

@@ -1,6 +1,4 @@
-/**
- * Interfaces to everything that a member needs from its machine, such as the clock, disk and network. These interfaces are called seams.
- */
+/** Interfaces to everything that a member needs from its machine, such as the clock, disk and network. */
 
 export type { Platform } from '@quorate/store';
 export * from './clock.js';

@@ -47,8 +47,8 @@ export interface NetworkInput {
   /** Called when a connection to the peer is lost or cannot be made. Frames queued for that peer may be lost. */
   unreachable(peer: number): void;
   /**
-   * Called when the peer's process seems to be gone: no connection from it is left, and its address refuses a new one. The sign may be
-   * repeated, and a firewall can give a false one.
+   * Called when the peer's process seems to be gone: no connection from it is left, and its address refuses a new one. This hint may be
+   * repeated, and a firewall can cause a false one.
    */
   gone?(peer: number): void;
   /** Called after a peer's handshake. The peer may not be a known member yet. */

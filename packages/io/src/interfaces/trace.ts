@@ -10,10 +10,10 @@ export interface TraceEvents {
   recovered: { snapshotIndex: number; appliedIndex: number; lastIndex: number };
   'log-torn-tail': { file: string; offset: number; bytes: number };
   'forced-new-cluster': { memberId: number; index: number | undefined };
-  /** `forceNewCluster` had no effect, because the last start had it too. */
+  /** `forceNewCluster` had no effect, because the previous start already used that option. */
   'force-ignored': { advice: string };
   'waiting-for-members': { reason: string; problems: string; advice?: string };
-  /** `restore: 'if-empty'` cannot go on yet. The member tries again by itself. */
+  /** `restore: 'if-empty'` cannot proceed yet. The member retries automatically. */
   'waiting-to-restore': { reason: string };
   restoring: { timeline: string; bytes: number; totalBytes: number };
   /** The data directory now holds the backup's state at `revision` and the time `at`. */
@@ -26,9 +26,9 @@ export interface TraceEvents {
   'cluster-version': { from: number; to: number };
   'member-added': NewMember;
   'member-replaced': NewMember;
-  /** This leader hands over to a voter with a higher election priority. */
+  /** This leader transfers leadership to a voter with a higher election priority. */
   'priority-handover': { to: number; priority: number; ownPriority: number };
-  /** This member has an election priority, but the cluster's version is too low for hand-overs. */
+  /** This member has an election priority, but the cluster's version is too low for leadership transfers by priority. */
   'priority-waits': { priority: number; clusterVersion: number };
   'member-promoted': { name?: string; id: number };
   'member-removed': { id: number };
@@ -76,14 +76,14 @@ export interface TraceEvents {
     stopped: string;
     unchecked: string;
     hashes: string;
-    /** Number of independent witnesses for the hash that has the most. */
+    /** Number of members that report the most common state hash. Members whose states are copies of one source count as one. */
     witnesses?: number | undefined;
     /** Whether the alarm CORRUPT is active. */
     isAlarmed: boolean;
   };
-  /** The cluster has begun a timeline: with its first backup, or after a restore. */
+  /** The cluster has begun a timeline (its history in a continuous backup), with its first backup or after a restore. */
   'backup-timeline': { timeline: string; parent: string | undefined };
-  /** The cluster has left its timeline, because a copy of its data directory has written there. */
+  /** The cluster has switched to a new backup timeline, because a member running on a copy of its data directory wrote to the old one. */
   'backup-forked': { timeline: string; parent: string | undefined };
   'backup-full': { timeline: string; index: number; revision: number };
   'backup-stalled': { state: string; problem: string };
@@ -92,16 +92,16 @@ export interface TraceEvents {
   'backup-warning': { warning: string };
   /** The member stops, and its last writes are not uploaded. */
   'backup-incomplete': { pendingMs: number; problem: string };
-  /** The member asks the others for a new id, because it differs from them or its files are damaged. */
+  /** The member asks the others for a new id, because its state differs from theirs or its files are damaged. */
   'repair-begun': { reason: string };
   'repair-waits': { reason: string };
-  /** The member has moved its files to `kept`, and goes on as a learner. */
+  /** The member has moved its files to the path `kept`, and continues as a learner. */
   'repair-set-aside': { kept: string; formerId: number; id: number };
   'peers-not-recorded': { reason: string };
   'files-checked': { files: number };
   'file-check-failed': { reason: string };
   'file-damaged': { file: string; reason: string };
-  /** A start no longer needs the damaged bytes of this file. */
+  /** Recovery at startup no longer needs the damaged bytes of this file. */
   'file-replaced': { file: string };
   /** An operation on the data directory has exceeded `diskTimeoutMs`. Repeated once a minute. */
   'disk-hangs': DiskDelay;
@@ -118,7 +118,7 @@ export interface TraceEvents {
   'tls-refused': { remote: string; reason: string };
   /** An outgoing connection failed because of a certificate problem. */
   'tls-failed': { address: string; reason: string };
-  /** A connection between members was ended because the other side did not prove the join token. */
+  /** A connection between members was ended because the other side did not prove that it knows the join token. */
   'join-token-refused': { remote: string; reason: string };
   /** A member of another cluster, or of another restore with this cluster's id, was refused. `address` is the caller's peer address. */
   'network.other-cluster': { clusterId: number; address: string };

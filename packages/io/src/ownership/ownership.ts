@@ -1,13 +1,12 @@
 /**
- * Maintains a member's claim to its data directory. The claim is a lock file, because on shared storage a kernel lock cannot keep other
- * machines out.
+ * Keeps a member's data directory locked. It uses a lock file, because on shared storage a kernel lock cannot keep other machines out.
  *
- * The member renews its claim periodically. Another process may take over the data directory only after `stillMs` without a renewal
+ * The member renews the file periodically. Another process may take over the directory only after `takeoverTimeoutMs` without a renewal
  * (takeover.ts), so each renewal guarantees ownership for a while. After a long pause, such as a suspended machine, the member must confirm
- * that it still owns the data directory before doing anything else:
+ * that it still owns the directory before doing anything else:
  *
- *     renewed ---- safe: half of stillMs ----> doubtful -- confirm() --> renewed: goes on
- *                                                                    --> the claim is gone: halts
+ *     renewed ---- safe: half of the timeout ----> may be lost -- confirm() --> renewed: continues
+ *                                                                           --> the lock file is gone: halts
  */
 import type { Clock } from '../interfaces/clock.js';
 import { DiskError } from '../interfaces/disk.js';
@@ -15,8 +14,8 @@ import type { EventLoop, Timer } from '../interfaces/event-loop.js';
 
 export interface Ownership {
   /**
-   * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of the
-   * takeover timeout (`stillMs`).
+   * True if another process may have taken over the data directory. This is assumed once the lock file has not been renewed for half of
+   * `takeoverTimeoutMs`.
    */
   readonly isDoubtful: boolean;
   /** Renews the lock file. Reports an error if another process has taken over the data directory, or if ownership cannot be checked. */
@@ -34,10 +33,7 @@ export interface OwnershipOptions {
   readonly lost: (error: DiskError) => void;
 }
 
-/**
- * Number of lock file renewals per `stillMs`, the time without a renewal after which another process may take over the data directory. The
- * member therefore keeps the data directory even if several renewals fail or are late.
- */
+/** Lock file renewals per `takeoverTimeoutMs`. The member keeps the data directory even if several renewals fail or are late. */
 const RENEWALS = 10;
 
 export class HeldDirectory implements Ownership {

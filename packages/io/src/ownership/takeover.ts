@@ -1,17 +1,19 @@
 /**
- * Takes over a data directory from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file,
- * called a claim. This process revokes a claim that is not renewed in time.
+ * Takes over a data directory from its owner, a process on another machine that may have died. A live owner keeps renewing its lock file.
+ * This process revokes a lock file that is not renewed in time.
  *
- * The owner may only be paused, and could renew its claim at any moment. Revoking takes two steps to handle this race:
- * 1. Revoke the claim atomically, which blocks further renewals.
- * 2. Check whether the owner renewed the claim just before step 1. If so, restore the claim.
+ * The owner may only be paused, and could renew its file at any moment. Revoking takes two steps to handle this race:
+ * 1. Revoke the file atomically, which blocks further renewals.
+ * 2. Check whether the owner renewed the file just before step 1. If so, restore the file.
  */
 
-/** The lock files (claims) that other processes have created in a data directory. */
+/** The lock files that other processes have created in a data directory. */
 export interface ForeignClaims {
   /** Returns a value that changes whenever the lock file is renewed, or undefined if the file is gone. */
   signOf(claim: string): string | undefined;
-  /** Revokes a lock file, so that its owner can no longer renew it. Returns the signOf() value that the file had when it was revoked. */
+  /**
+   * Revokes a lock file, so that its owner can no longer renew it. Returns the fingerprintOf() value that the file had when it was revoked.
+   */
   take(claim: string): string | undefined;
   giveBack(claim: string): void;
 }

@@ -1,11 +1,11 @@
 /**
- * The queue of passwords that wait to be hashed. Jobs run one at a time, and their sources take turns, so that a flood of logins from one
- * address delays another address by one job.
+ * The queue of passwords that wait to be hashed. Jobs run one at a time, and round-robin between client addresses (sources), so that a
+ * flood of logins from one address delays another address by one job.
  */
 
 /** Maximum number of jobs, including the running one. A full queue takes about 13 s to drain. */
 const JOBS_MAX = 128;
-/** The source of the jobs that no anonymous client can cause, such as hashing a new password. */
+/** The `source` of jobs that no unauthenticated client can trigger, such as hashing a new password. */
 const OWN = '';
 
 /** The password hashing queue is full. */
@@ -20,11 +20,11 @@ interface PasswordTask {
 }
 
 export class PasswordQueue {
-  /** The waiting jobs of each source that has any, in the order of the sources' next turns. */
+  /** The waiting jobs of each source that has any, in round-robin order. */
   readonly #lines = new Map<string, PasswordTask[]>();
   #jobs = 0;
 
-  /** Queues a job. The job is skipped if isWanted() returns false when its turn comes. May reject with a PasswordsBusyError. */
+  /** Queues a job. The job is skipped if isWanted() returns false when the job is about to start. May reject with a PasswordsBusyError. */
   run<Value>(work: () => Promise<Value>, source: string = OWN, isWanted: () => boolean = () => true): Promise<Value> {
     const begin = async (): Promise<Value> => {
       if (!isWanted()) throw new PasswordsBusyError('the caller has given up');

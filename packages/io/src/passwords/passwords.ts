@@ -36,7 +36,7 @@ function derive(password: string, salt: Uint8Array, { log2N, r, p }: Cost): Prom
 /** All jobs of the process share one queue, because they share one thread pool. */
 const queue = new PasswordQueue();
 
-/** The costs of bcrypt that are computed. Each step doubles the time, and a login at the highest cost holds the queue for about 5 s. */
+/** The supported bcrypt cost factors. Each step doubles the time, and a login at the highest cost blocks the queue for about 5 s. */
 export const BCRYPT_COSTS = { min: 4, max: 16 } as const;
 /** bcrypt ignores the rest of a longer password. */
 const BCRYPT_PASSWORD_BYTES_MAX = 72;

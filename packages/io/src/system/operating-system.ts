@@ -1,9 +1,9 @@
-/** Lists the differences between operating systems. Other source files ask for an ability here, and never for a system's name. */
+/** Lists the differences between operating systems. Other source files test a capability here, and never a system's name. */
 
 export interface OperatingSystem {
   /** Whether /proc describes processes, and gives each open file a short path. */
   readonly hasProc: boolean;
-  /** Whether containers may share a data directory. Such a system also reports the types of file systems as Linux numbers them. */
+  /** Whether containers may share a data directory. Such a system also reports Linux's file system type numbers. */
   readonly hasContainers: boolean;
   /** Whether O_DSYNC makes a write as durable as fdatasync() does. */
   readonly hasSyncedWrites: boolean;
@@ -13,7 +13,7 @@ export interface OperatingSystem {
   readonly removesOpenFiles: boolean;
   /** Whether a path may name a drive, so that the working directory cannot simply be put before it. */
   readonly hasDrives: boolean;
-  /** Whether a socket can lie in a directory, whose permissions keep other users out. */
+  /** Whether Unix domain sockets exist as files, so that a directory's permissions can keep other users out. */
   readonly hasSocketFiles: boolean;
   /** Whether signals can pause a process, or ask it to end. */
   readonly hasSignals: boolean;

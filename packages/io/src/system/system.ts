@@ -1,4 +1,4 @@
-/** Implements Clock, Calendar and Random for Node.js. */
+/** Implements Clock, WallClock and Random for Node.js. */
 import { randomInt } from 'node:crypto';
 import { uptime } from 'node:os';
 import type { Calendar, Clock } from '../interfaces/clock.js';

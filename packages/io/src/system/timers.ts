@@ -9,8 +9,8 @@ export const soon: typeof setImmediate = setImmediate;
 export const forget: typeof clearTimeout = clearTimeout;
 
 /**
- * Resolves in the next iteration of the event loop. Unlike `soon`, it also works if a test installed fake timers before this module was
- * loaded, because Jest, Vitest, Sinon and node:test all leave scheduler.yield() alone.
+ * Resolves in the next iteration of the event loop. Unlike realSetImmediate(), it also works if a test installed fake timers before this
+ * module was loaded, because Jest, Vitest, Sinon and node:test all leave scheduler.yield() alone.
  */
 export function nextIteration(): Promise<void> {
   return scheduler.yield();

@@ -80,7 +80,8 @@ export class TlsAcceptor {
     return {
       ...credentials.server,
       ...(ofMembers.length > 0 && { ca: [...own, ...ofMembers] }),
-      // A resumed session has no chain to check, and would outlive its certificate. Without tickets, every handshake is a full one.
+      // A resumed session has no chain to check, and would outlive its certificate. Without TLS session tickets, every handshake is a full
+      // one.
       ...(this.#asksForCertificate && { secureOptions: constants.SSL_OP_NO_TICKET }),
     };
   }

@@ -93,7 +93,7 @@ export class TlsCredentials {
     return this.options.requireCertificate ?? this.options.caFile !== undefined;
   }
 
-  /** Explains for which of the purposes others will refuse this port's certificate. */
+  /** Returns the reasons why peers will reject this port's certificate for any of `purposes`. */
   unfitFor(...purposes: readonly CertificatePurpose[]): readonly string[] {
     return purposes.flatMap((purpose) => this.#loaded.unfit[purpose] ?? []);
   }

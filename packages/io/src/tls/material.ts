@@ -92,8 +92,8 @@ export function materialOf(options: TlsOptions, contents: TlsFileContents): Mate
 }
 
 /**
- * Returns a lone certificate in PEM with its intermediates from the CA file, for clients that know only the root. OpenSSL would add just
- * the first one, because each is an anchor.
+ * If the certificate file has only a leaf, returns it in PEM with its intermediates from the CA file, for clients that know only the root.
+ * OpenSSL would add just the first one, because each is a trust anchor.
  */
 function completed(
   [leaf, ...sent]: ReturnType<typeof checkPair>,

@@ -40,13 +40,13 @@ export function mergeRevocations(lists: readonly Revocations[]): Revocations {
   };
 }
 
-/** Returns the key under which a list names the certificate, which is given in DER. */
+/** Returns the key for looking up a DER certificate in the revocation lists. */
 export function revocationIdOf(certificate: Uint8Array): string {
   const { serial, issuer } = serialAndIssuerOf(certificate);
   return idOf(serial, () => nameOf(issuer));
 }
 
-/** Returns the serial number of a certificate in DER, as a list holds it. */
+/** Returns the serial number of a DER certificate, in the format of `Revocation.serial`. */
 export function serialOf(certificate: Uint8Array): string {
   return serialAndIssuerOf(certificate).serial.body.toString('hex');
 }
@@ -60,8 +60,8 @@ function serialAndIssuerOf(certificate: Uint8Array): { readonly serial: Element;
 }
 
 /**
- * A short serial number counts only with its issuer, because many CAs count up from the same number. A random one counts in the list of
- * any CA, as in etcd.
+ * Returns a revocation's lookup key. A short serial number is combined with its issuer, because many CAs count up from the same number. A
+ * random serial number matches in any CA's list, as in etcd.
  */
 function idOf({ body }: Element, issuer: () => string): string {
   const serial = body.toString('hex').replace(/^0+(?=.)/, '');

@@ -1,6 +1,6 @@
 /**
- * Decides whether the certificate of a connection's other side is accepted, and whose it is. The rules are etcd's: any certificate of the
- * CA file ends a chain, and a chain is refused if one of its certificates is revoked.
+ * Decides whether the certificate of a connection's other side is accepted, and whose it is. The rules are etcd's: any certificate in the
+ * CA file is a trust anchor, and a chain is refused if one of its certificates is revoked.
  */
 import { X509Certificate } from 'node:crypto';
 import { lookup, lookupService, reverse } from 'node:dns/promises';
@@ -12,7 +12,7 @@ import type { TlsCredentials } from './credentials.js';
 import { certificateReason } from './errors.js';
 import { revocationIdOf } from './revocations.js';
 
-/** The verified certificate of a client or another member. */
+/** The identity in the verified certificate of a client or another member. */
 export interface Certified {
   /** The certificate's common name; undefined without a certificate or a name. */
   readonly name: string | undefined;
@@ -27,7 +27,7 @@ export interface Trust {
   readonly members?: TlsCredentials | undefined;
 }
 
-/** An accepted connection. */
+/** The result of verifying a connection's certificates successfully. */
 export interface Admitted {
   readonly who: Certified;
   readonly leaf: X509Certificate | undefined;
@@ -40,7 +40,7 @@ const ONLY_CLIENTS = 'its certificate is for the port between members';
 const NO_CHAIN = 'its chain of certificates has a link that is not valid';
 const ANONYMOUS: Admitted = { who: { name: undefined, isMember: false }, leaf: undefined, revocationIds: [] };
 
-/** Judges the client of an inbound connection. Returns the reason as a string if the client is refused. */
+/** Verifies the client certificate of an inbound connection. Returns the reason as a string if the client is refused. */
 export function judgeClient(socket: TLSSocket, trust: Trust): Admitted | string {
   return guarded(() => {
     const { credentials, members } = trust;
@@ -72,7 +72,10 @@ export function judgeClient(socket: TLSSocket, trust: Trust): Admitted | string 
   });
 }
 
-/** Judges the server of an outbound connection, after Node.js has done so. Returns the reason as a string if the server is refused. */
+/**
+ * Verifies the server certificate of an outbound connection, after Node.js has done so. Returns the reason as a string if the server is
+ * refused.
+ */
 export function judgeServer(socket: TLSSocket, trust: Trust): Pick<Admitted, 'revocationIds'> | string {
   return guarded(() => {
     const authorities = authoritiesOf(trust);
@@ -85,7 +88,7 @@ export function judgeServer(socket: TLSSocket, trust: Trust): Pick<Admitted, 're
   });
 }
 
-/** Checks the lists of both ports, so that a revoked member does not pass as a user. */
+/** Checks the revocation lists of both the client and the peer port, so that a revoked member cannot connect as a user. */
 export function isRevoked(revocationIds: readonly string[], { credentials, members }: Trust): boolean {
   return revocationIds.some((id) => credentials.revoked.has(id) || members?.revoked.has(id) === true);
 }
@@ -134,7 +137,7 @@ function isFor(certificate: X509Certificate, host: string): boolean {
   try {
     return (isIP(host) === 0 ? certificate.checkHost(host) : certificate.checkIP(host)) !== undefined;
   } catch {
-    // The host may be a response of the name server, and Node.js throws if it is malformed.
+    // The host may come from a DNS response, and Node.js throws if it is malformed.
     return false;
   }
 }

@@ -1,6 +1,6 @@
 /**
- * The simulated Disk: files in memory. Its owner provides a scheduler and random numbers, so a seed determines every delay and loss.
- * It simulates the faults that the Disk interface allows:
+ * The simulated Disk: files in memory. The caller provides a scheduler and random numbers, so a seed determines every delay and loss. It
+ * simulates the faults that the Disk interface allows:
  * - crash: any unsynced sector may be lost (memory-file.ts). A file's creation, rename or removal may be lost too, unless syncDirectory()
  *   followed it
  * - failed write: only part of the data is written
@@ -8,8 +8,8 @@
  * - full disk: a write stores what fits, and fails
  * - latency: operations on different paths may finish out of order
  * - hang: no operation ends before resume()
- * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable.
- * The disk throws if the caller modifies a chunk before `done` is called.
+ * flipBit(), loseSector() and loseFile() go beyond these faults: they damage data that was already durable. The disk throws if the caller
+ * modifies a chunk before `done` is called.
  */
 import { PathOrder } from '../disk/path-order.js';
 import { type Disk, type DiskDone, DiskError, type DiskErrorCode } from '../interfaces/disk.js';

@@ -109,12 +109,12 @@ export class MemoryFile {
   /** Changes since the last sync, oldest first. */
   #changes: Change[] = [];
   #hasShrunk = false;
-  /** The content that reads see. It is built lazily, from the durable content plus the first #shownChanges unsynced changes. */
+  /** The content that reads see. It is built lazily, from the durable content plus the first #visibleChanges unsynced changes. */
   #shown: Image | undefined;
   #shownChanges = 0;
   /**
    * The content that reads saw at the last sync, if a failed sync made it differ from the durable content; otherwise undefined. Whenever
-   * this field is set, #shown is set too.
+   * this field is set, #visible is set too.
    */
   #base: Image | undefined;
 
@@ -219,7 +219,6 @@ export class MemoryFile {
     }
   }
 
-  /** Marks the changes as durable. */
   #markDurable(): void {
     for (const change of this.#changes) {
       this.#unmerged.push(change);
