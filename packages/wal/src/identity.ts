@@ -11,7 +11,7 @@ import { FORMAT_VERSION } from './format/segment.js';
 import { inOrder } from './steps.js';
 
 export const IDENTITY_FILE = 'identity.json';
-/** The identity that the member had before it was removed from its cluster and set its data aside. */
+/** File with the identity that the member had before it was removed from its cluster and set its data aside. */
 export const FORMER_IDENTITY_FILE = 'former-identity.json';
 const TEMPORARY_FILE: string = `${IDENTITY_FILE}.tmp`;
 export const IDENTITY_BYTES_MAX: number = 64 * 1024;

@@ -176,17 +176,17 @@ export class Wal {
     return this.#segments.length;
   }
 
-  /** The segments as far as their writes have finished, oldest first. */
+  /** The completely written part of each segment, oldest first. */
   get written(): readonly WrittenSegment[] {
     return writtenOf(this.#segments, { endBytes: this.#offset, chain: this.#chain });
   }
 
-  /** The file that waits to become the next segment. */
+  /** The preallocated file that will become the next segment. */
   get prepared(): PreparedSegment | undefined {
     return this.#preparer.ready;
   }
 
-  /** Makes the prepared file anew, unless the log is just moving to it. */
+  /** Recreates the preallocated segment file, unless the log is switching to it right now. */
   prepareAgain(): void {
     if (this.#preparer.state === 'ready' && !this.#isChanging) this.#prepare();
   }
@@ -201,14 +201,14 @@ export class Wal {
     return sequence >= (this.#segments[0] as SegmentInfo).sequence;
   }
 
-  /** Whether nothing has been written after this part of a segment, nor is being written. */
+  /** Whether the segment still ends at `endBytes`, with no later write finished or in flight. */
   endsWith({ sequence, endBytes }: WrittenSegment): boolean {
     const { end } = this.#segments.find((segment) => segment.sequence === sequence) ?? {};
     return end === undefined ? !this.#busy && this.#offset === endBytes : end.endBytes === endBytes;
   }
 
   /**
-   * Moves the log on to a new segment, so that release() can remove this one before it is full. Call it until it returns true, which means
+   * Rotates to a new segment, so that release() can remove segment `sequence` before it is full. Call it until it returns true, which means
    * that a later segment is durable.
    */
   leave(sequence: number): boolean {
@@ -216,7 +216,8 @@ export class Wal {
     if (this.#closing !== undefined || this.#closed || this.#offset <= SEGMENT_HEADER_BYTES) return false;
     this.#isLeaving = true;
     if (this.#preparer.state === 'none') this.#prepare();
-    // An idle log has no write that could begin the next segment. This one holds only the hard state, as each segment's first write does.
+    // An idle log has no write that could begin the next segment, so append an empty batch. It writes only the hard state, with which each
+    // segment starts.
     if (this.#preparer.state === 'ready' && !this.#busy) this.append(NOTHING, () => {});
     return false;
   }

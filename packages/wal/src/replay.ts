@@ -3,7 +3,8 @@
  *
  * - An entry whose index is already in the log replaces the old entry and all later entries. Truncated entries therefore never come back
  *   [B32].
- * - An entry is final once a recorded commit index covers it. takeFinal() returns only final entries, because the others may still be
+ * - An entry is committed once a recorded commit index covers it. takeCommitted() returns only those entries, because the others may still
+ *   be
  *   replaced.
  * - Replay fails if a record contradicts earlier records [B31] [B38] [B44] [B50].
  */
@@ -30,7 +31,9 @@ export class Replay {
   #lastTerm = 0;
   /** Term of the log entry whose index equals the snapshot's index. Undefined until replay has reached that entry. */
   #termAtSnapshot: number | undefined;
-  /** Contiguous entries from the snapshot to the end of the log. The first `#taken` entries have already been returned by takeFinal(). */
+  /**
+   * Contiguous entries from the snapshot to the end of the log. The first `#takenCount` entries have already been returned by takeFinal().
+   */
   #entries = new EntryRun();
   #taken = 0;
 

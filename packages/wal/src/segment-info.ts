@@ -1,4 +1,4 @@
-/** The log's knowledge of its segment files. */
+/** In-memory metadata of the log's segment files. */
 import { segmentPath } from './format/segment.js';
 
 export interface SegmentInfo {
@@ -25,7 +25,9 @@ export function segmentInfo(sequence: number, maxIndex: number): SegmentInfo {
   return { sequence, path: segmentPath(sequence), maxIndex, end: undefined };
 }
 
-/** `present` is the end of the last segment. That segment is left out until its first write has finished. */
+/**
+ * Returns the written part of each segment. `currentEnd` is the end of the last one, which is omitted until its first write has finished.
+ */
 export function writtenOf(segments: readonly SegmentInfo[], present: SegmentEnd): readonly WrittenSegment[] {
   const all = segments.map(({ sequence, path, end = present }) => ({ sequence, path, ...end }));
   return all.filter(({ endBytes }) => endBytes > 0);

@@ -7,7 +7,7 @@ import { type DiskStep, inOrder } from './steps.js';
 export interface RemoverOwner {
   /** Whether the last segment's header and hard state are durable. */
   isLastDurable(): boolean;
-  /** Called after each request has ended. */
+  /** Called after each release() request has ended. */
   released(): void;
 }
 

@@ -75,18 +75,18 @@ const LOOP_COPY_BYTES = 32;
 /**
  * Splits data into sectors and inserts the markers. The output is one buffer, which the caller writes to the file at offset `base`.
  *
- * put() copies each piece of data into a staging area of the buffer, without markers. lay() then moves the staged bytes to their sectors
+ * put() copies each piece of data into a staging area of the buffer, without markers. flush() then moves the staged bytes to their sectors
  * in the same buffer. A gap before the staging area leaves room for the markers, so bytes only ever move towards the start of the buffer:
  *
  *     | sectors, with markers | free: one byte for each marker that may follow | pieces that are not in sectors yet |
  */
 export class SectorWriter {
-  /** The output buffer. After a call of lay(), the finished output is bytes[0, position - base). Valid until the next begin(). */
+  /** The output buffer. After a call of flush(), the finished output is bytes[0, position - base). Valid until the next begin(). */
   bytes: Uint8Array = new Uint8Array(0);
   base = 0;
-  /** File offset at which the finished output ends. lay() advances this offset. */
+  /** File offset at which the finished output ends. flush() advances this offset. */
   position = 0;
-  /** Start and end of the staged bytes in the buffer. put() adds bytes to this range, and lay() moves them into sectors. */
+  /** Start and end of the staged bytes in the buffer. put() adds bytes to this range, and flush() moves them into sectors. */
   #from = 0;
   #to = 0;
 
