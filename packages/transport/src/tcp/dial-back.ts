@@ -1,19 +1,19 @@
 /**
- * A link's second way to its peer: the IP address from which that peer has dialled in. A restarted pod has a new address, and dials the
- * other members long before their DNS caches learn it.
+ * Dial-back: a fallback for stale DNS. A link also dials the IP address from which its peer has connected. A restarted pod has a new
+ * address, and dials the other members long before their DNS caches learn it.
  *
- * The IP address replaces only the lookup. The port, the name that the certificate must have, and the handshake stay the same.
+ * The IP address replaces only the DNS lookup. The port, the name that the certificate must have, and the handshake stay the same.
  *
- * Behind a NAT or a proxy, the IP address is not the peer's. So the name goes first, and its dials never wait for a dial back to connect.
+ * Behind a NAT or a proxy, the IP address is not the peer's. So the host name is dialled first, and never waits for a dial-back.
  */
 import type { Socket } from 'node:net';
 import { forget, later } from '@quorate/io/node';
 
-/** Milliseconds in which a dial by name must connect before a dial back begins beside it. */
+/** Milliseconds that a dial by host name gets to connect before the peer's source IP is dialled in parallel. */
 const HEAD_START_MS = 250;
 
 export interface DialBackOptions {
-  /** Returns the IP address of the peer's newest open connection to this member, if the peer is known by a name. */
+  /** Returns the IP address of the peer's newest open connection to this member, if the peer has a host name. */
   readonly callerIp: () => string | undefined;
   readonly dial: (ip: string) => Socket;
   readonly timeoutMs: number;
@@ -34,7 +34,7 @@ export class DialBack {
     this.#options = options;
   }
 
-  /** Dials back unless `byName` connects within HEAD_START_MS. */
+  /** Dials the peer's source IP too, unless the socket `byName` connects within HEAD_START_MS. */
   race(byName: Socket): void {
     forget(this.#headStart);
     this.#headStart = later(() => {
@@ -52,7 +52,7 @@ export class DialBack {
     const socket = dial(ip);
     this.#socket = socket;
     const timer = later(() => socket.destroy(), timeoutMs).unref();
-    // The link reports the failure of its dial by name, which is the one that an operator can mend.
+    // Ignore errors. The link reports the failure of its dial by host name, which is the one that an operator can fix.
     socket.on('error', () => {});
     socket.once('close', () => forget(timer));
     socket.once('connect', () => {

@@ -38,11 +38,13 @@ export interface Hello {
   readonly channel: Channel;
   /** host:port at which the dialling member accepts connections; '' if the address does not fit into a handshake message. */
   readonly address: string;
-  /** The data directories that the dialling member knows (directory-marks.ts). Absent if there are none. */
+  /**
+   * The ids of the members' data directories, as far as the dialling member knows them (wire/directory-ids.ts). Absent if it knows none.
+   */
   readonly marks?: readonly DirectoryMark[];
 }
 
-/** Maximum number of marks in a hello, whose size is limited. */
+/** Maximum number of data directory ids in a hello message, whose size is limited. */
 export const HELLO_MARKS_MAX = 9;
 
 /**
@@ -53,7 +55,7 @@ export type RefusalReason = 'version' | 'other-cluster' | 'other-member' | 'remo
 
 export interface HandshakeAnswer {
   readonly speaks: VersionRange;
-  /** Id of the answering member. */
+  /** Id of the responding member. */
   readonly from: number;
   readonly refusal: RefusalReason | undefined;
 }
@@ -76,12 +78,12 @@ const QUERY_VERSION = 1;
 /** Format version of a query that asks for a new member id. A release that does not know it gives an empty response. */
 const REPLACEMENT_VERSION = 2;
 
-/** The request of a member that is being repaired (member/repair/new-id.ts). */
+/** A request for a new member id, from a member that is being repaired (member/repair/new-id.ts). */
 export interface ReplacementRequest extends ReplaceRequest {
   readonly clusterId: number;
 }
 
-/** A number asks for the peer's view, and is the sender's prospective member id, or 0 if unknown. */
+/** A number asks for the peer's view of the cluster. That number is the sender's prospective member id, or 0 if unknown. */
 export type Query = number | ReplacementRequest;
 
 export type HandshakeSide = 'hello' | 'answer' | 'query' | 'view' | 'challenge' | 'proof' | 'confirmation';
@@ -177,7 +179,7 @@ function readMarks(reader: ByteReader, version: number): readonly DirectoryMark[
   });
 }
 
-/** Encodes the payload of a frame that replaces the marks of the connection's hello. */
+/** Encodes the payload of a frame that replaces the data directory ids sent in the handshake. */
 export function encodeMarksFrame(platform: Platform, marks: readonly DirectoryMark[]): Uint8Array {
   const writer = new WireWriter(platform);
   writer.u8(MARKS_CODE);

@@ -1,6 +1,6 @@
 /**
- * One accepted connection: checks the peer's handshake message (the hello), answers it, and then receives frames. This side sends only
- * its part of the handshake and acknowledgements (tcp/link.ts).
+ * One accepted connection: checks the peer's handshake message (the hello), responds, and then receives frames. This side sends only its
+ * part of the handshake and acknowledgements (tcp/link.ts).
  *
  * The hello must arrive within handshakeTimeoutMs, and at most a few hundred bytes are buffered for it. Malformed input closes the
  * connection and has no other effect.
@@ -43,9 +43,9 @@ export interface TcpInboundOptions {
   readonly token: JoinToken | undefined;
   /** Decides whether to accept a peer, given its handshake message. Called only if the protocol versions are compatible. */
   readonly judge: (hello: Hello) => HandshakeAnswer['refusal'];
-  /** Answers a query from a process that is not a member yet. */
+  /** Returns this member's view of the cluster, for a query from a process that is not a member yet. */
   readonly view: (about: number) => Uint8Array;
-  /** Answers a member that asks for a new id. */
+  /** Handles a member's request for a new id. */
   readonly replace: ((request: ReplacementRequest, respond: (json: Uint8Array) => void) => void) | undefined;
   readonly memberId: number;
   /** Called once a peer is accepted, before any of its frames are delivered. */
@@ -64,9 +64,9 @@ export class TcpInbound {
   /** host:port of the other end. */
   readonly remoteAddress: string;
   readonly remoteIp: string | undefined;
-  /** The data directories that the peer knows, from its hello or a later frame. */
+  /** The data directory ids that the peer knows, from its hello or a later frame. */
   marks: readonly DirectoryMark[] = [];
-  /** This member's marks when they were last compared with the peer's. */
+  /** This member's list of data directory ids when it was last compared with the peer's. */
   comparedWith: readonly DirectoryMark[] | undefined;
   #hello: Hello | undefined;
   #counters: PeerCounters | undefined;
@@ -103,7 +103,9 @@ export class TcpInbound {
     return this.#hello;
   }
 
-  /** Called every keepaliveMs. */
+  /**
+   * Acknowledges received data, or closes a connection that is silent or no longer exempt from the join token. Called every keepaliveMs.
+   */
   sweep(): void {
     if (this.#hello === undefined) return;
     if (this.#isExcused && this.#options.token?.admitsOldCallers !== true) {
@@ -174,7 +176,7 @@ export class TcpInbound {
       this.#socket.write(encodeView(platform, json));
       this.#finish('answered a query');
     };
-    // A caller that has not proved the join token may look, but not change the membership.
+    // A caller that has not proved the join token may read the membership, but not change it.
     const replacement = isExcused ? undefined : decodeReplacement(platform, body);
     if (replacement !== undefined && replace !== undefined) {
       this.#ended = true;

@@ -10,16 +10,17 @@
  * messages that it still needs.
  *
  * Writing does not reveal a dead peer, because the kernel may keep accepting small writes for hours. Dead peers are detected as follows:
- * - The receiver acknowledges incoming data with one byte (a receipt), at most once every keepaliveMs.
- * - The sender checks the link every keepaliveMs, in sweep(). If the link is idle, the sender writes a keepalive to get a receipt.
- * - After several checks without a receipt, the sender reconnects.
+ * - The receiver acknowledges incoming data with one byte (an ack), at most once every keepaliveMs.
+ * - The sender checks the link every keepaliveMs, in tick(). If the link is idle, the sender writes a keepalive to get an ack.
+ * - After several checks without an ack, the sender reconnects.
  *
  * The sender counts these checks instead of measuring elapsed time. Otherwise a paused process would time out as soon as it resumed, before
- * reading the receipts that arrived during the pause.
+ * reading the acks that arrived during the pause.
  *
  * A link dials at once when its peer connects to this member. After a refused handshake, the link waits for the maximum backoff before it
  * dials again, and tcp/network.ts reports the refusal. A response from the wrong member (`other-member`) is not reported as a refusal: the
- * intended peer just counts as unreachable. If the peer's name does not lead to the peer, the link also dials back (tcp/dial-back.ts).
+ * intended peer just counts as unreachable. If the peer's host name does not reach the peer, the link also dials the peer's source IP
+ * (tcp/dial-back.ts).
  */
 
 import type { Socket } from 'node:net';
@@ -48,9 +49,9 @@ import { remoteIp } from './sockets.js';
 export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
   readonly peer: PeerAddress;
   readonly channel: Channel;
-  /** Dials the peer's address. `ip` replaces the lookup of its name. */
+  /** Dials the peer's address. If given, `ip` replaces the DNS lookup. */
   readonly dial: (ip: string | undefined) => Socket;
-  /** Returns the IP address at which another link has reached the peer by dialling back, while that link is open. */
+  /** Returns the IP address at which another link has reached the peer without DNS (dial-back.ts), while that link is open. */
   readonly provenIp: () => string | undefined;
   readonly token: JoinToken | undefined;
   readonly platform: Platform;
@@ -61,7 +62,7 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
   readonly versions: VersionRange;
   /** Encodes a handshake message that offers the given protocol versions. */
   readonly hello: (speaks: VersionRange, marks: readonly DirectoryMark[]) => Uint8Array;
-  /** Returns the data directories that this member knows, as the same array until they change. */
+  /** Returns the data directory ids that this member knows, as the same array until they change. */
   readonly marks: () => readonly DirectoryMark[];
   /** Called when a connection was lost or could not be made. */
   readonly onUnreachable: () => void;
@@ -74,10 +75,12 @@ export interface TcpLinkOptions extends Pick<DialBackOptions, 'callerIp'> {
   readonly trace: Tracer;
 }
 
-/** The errors of a dial to an address without a process. A dying process, or a proxy in front of it, accepts and then resets. */
+/**
+ * Connection errors meaning that no process listens at the address. A dying process, or a proxy in front of it, accepts and then resets.
+ */
 const VACANT_CODES: ReadonlySet<string | undefined> = new Set(['ECONNREFUSED', 'ECONNRESET', 'EPIPE']);
 
-/** Sweeps without a receipt that a link survives after its peer has dialled in from another IP address. */
+/** Keepalive intervals without an ack before the link reconnects, if its peer has connected from another IP address. */
 const MOVED_SWEEPS = 2;
 
 type LinkState = 'idle' | 'dialling' | 'open' | 'waiting' | 'closed';
@@ -89,7 +92,7 @@ export class TcpLink {
   #state: LinkState = 'idle';
   /** The IP address that replaced the peer's name in the latest dial, if any. */
   #ip: string | undefined;
-  /** True if the peer has dialled in from another IP address since its last receipt. A machine that vanishes closes no connection. */
+  /** True if the peer has dialled in from another IP address since its last ack. A machine that vanishes closes no connection. */
   #mayHaveMoved = false;
   #socket: Socket | undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -99,7 +102,7 @@ export class TcpLink {
   #version: number | undefined;
   /** True if the peer runs an old release, and has not proved the join token. */
   #isExcused = false;
-  /** The marks that the peer has received in full on this connection. */
+  /** The complete list of data directory ids that was last sent on this connection, if any. */
   #marksSent: readonly DirectoryMark[] | undefined;
   #takesMarks = false;
   #sweepsSilent = 0;
@@ -118,7 +121,7 @@ export class TcpLink {
     });
   }
 
-  /** The IP address at which this link is open, unless the peer's name led there. */
+  /** The peer's IP address if this link is open and has bypassed DNS (dial-back.ts); otherwise undefined. */
   get provenIp(): string | undefined {
     return this.open ? this.#ip : undefined;
   }
@@ -155,13 +158,13 @@ export class TcpLink {
    */
   dial(): void {
     if (this.#state !== 'idle' && this.#state !== 'waiting') return;
-    // After a failed dial back, the name gets all its time. Otherwise a wrong IP address that connects faster would win every race.
+    // After a failed dial by IP address, dial the host name alone. Otherwise a wrong IP address that connects faster would win every race.
     const mayRace = this.#ip === undefined;
     this.#dial(this.#options.versions, mayRace ? this.#options.provenIp() : undefined);
     if (mayRace && this.#socket !== undefined) this.#dialBack.race(this.#socket);
   }
 
-  /** Takes note that the peer has dialled in, and so runs: the link waits neither for its backoff nor for a dead address. */
+  /** Called when the peer has connected to this member, and so is alive. The link stops waiting for its backoff or for a dead address. */
   called(): void {
     const socket = this.#socket;
     this.#dialBack.wrongIp = undefined;
@@ -174,7 +177,7 @@ export class TcpLink {
     } else this.#dialBack.race(socket);
   }
 
-  /** Continues on the socket of a dial back, unless the dial by name has connected first. */
+  /** Adopts a socket that has connected to the peer's source IP, unless the dial by host name has connected first. */
   #dialledBack(socket: Socket, ip: string): void {
     if (this.#socket?.connecting === false) {
       socket.destroy();
@@ -184,7 +187,10 @@ export class TcpLink {
     this.#dial(this.#options.versions, ip, socket);
   }
 
-  /** Skips the backoff to learn whether the peer's process is gone. Does so once per sweep, so that a bad link cannot cause a busy loop. */
+  /**
+   * Skips the backoff to learn whether the peer's process is gone. Does so once per keepalive interval, so that a bad link cannot cause a
+   * busy loop.
+   */
   probe(): void {
     if (this.#state !== 'waiting' || this.#hasProbed) return;
     this.#hasProbed = true;
@@ -250,7 +256,10 @@ export class TcpLink {
     }
   }
 
-  /** Updates the peer's copy of this member's marks. The frame bypasses the queue, so that no later frame can arrive without it [M9]. */
+  /**
+   * Sends the data directory ids that this member knows, if they have changed. The frame bypasses the queue, so that no later frame can
+   * arrive without it [M9].
+   */
   #sendMarks(socket: Socket): void {
     const marks = this.#options.marks();
     if (marks === this.#marksSent || !this.#takesMarks || !socket.writable) return;
@@ -375,7 +384,7 @@ export class TcpLink {
       this.#fail(reason);
       return;
     }
-    // Entries and chunks are useless after a gap. On a narrow link, megabytes of them would delay their own repetition.
+    // Queued entries and snapshot chunks are useless after a gap. On a slow link, megabytes of them would delay the retransmission.
     if (this.#options.channel !== 'control') this.#options.counters.droppedFrames += this.#queue.clear();
     // Reconnect soon: a lost connection usually means that the peer is restarting.
     this.#ip = undefined;

@@ -1,14 +1,14 @@
 /**
  * The real Network: TCP connections between members.
  *
- * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened, and receives frames
- * on those that it accepted. Members therefore need not agree on who dials. Each channel stays ordered, and each direction reconnects
+ * Each member opens one connection per channel to each peer. It sends frames only on the connections that it opened, and receives frames on
+ * those that it accepted. Members therefore need not agree on who dials. Each channel stays ordered, and each direction reconnects
  * independently.
  *
- * See tcp/link.ts for outgoing connections, tcp/inbound.ts for accepted connections, tcp/handshake.ts for the handshake and
- * tcp/framing.ts for framing. docs/internals/wire-format.md describes the wire format.
+ * See tcp/link.ts for outgoing connections, tcp/inbound.ts for accepted connections, tcp/handshake.ts for the handshake and tcp/framing.ts
+ * for framing. docs/internals/wire-format.md describes the wire format.
  *
- * Frames sent in the same event loop turn are written as one batch. send() only queues a frame and schedules flush() as a microtask.
+ * Frames sent in the same event loop iteration are written as one batch. send() only queues a frame and schedules flush() as a microtask.
  * Callers may also call flush() earlier.
  */
 import type { Server, Socket } from 'node:net';
@@ -51,9 +51,9 @@ export interface TcpNetworkOptions {
   readonly presentAddress?: (() => string | undefined) | undefined;
   /** More addresses to listen on. */
   readonly alsoListen?: readonly HostPort[] | undefined;
-  /** Answers queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
+  /** Responds to membership queries from processes that are not members yet (tcp/query.ts); default: an empty response. */
   readonly view?: ((about: number) => Uint8Array) | undefined;
-  /** Answers a member that asks for a new id; default: an empty response. */
+  /** Handles a member's request for a new id; default: an empty response. */
   readonly replace?: TcpInboundOptions['replace'];
   /** Creates the connections between members. Default: plain TCP. */
   readonly transport?: Transport | undefined;
@@ -63,7 +63,7 @@ export interface TcpNetworkOptions {
   readonly isRemoved: (id: number) => boolean;
   /** Returns the cluster version, which decides whether old releases get in without the join token. Default: they do not. */
   readonly clusterVersion?: (() => number) | undefined;
-  /** Returns the judge that tells another history with the same ids from this member's own. Default: all histories count as one. */
+  /** Returns the checker that detects peers with the same cluster id but another history, such as another restore. Default: no check. */
   readonly history?: (() => HistoryJudge) | undefined;
   readonly platform: Platform;
   /** Source of random numbers for the jitter of the reconnect backoff. Only its random stream named `network` is used. */
@@ -285,7 +285,7 @@ export class TcpNetwork implements Network {
         if (channel === 'control' && !this.#hearsFrom(id)) this.#input?.gone?.(id);
       },
       onRefused: (reason, why) => {
-        // Do not report a refusal if a different member answered at this address. The intended peer is merely unreachable.
+        // Do not report a refusal if a different member responded at this address. The intended peer is merely unreachable.
         if (reason !== 'other-member') this.#input?.refused(id, reason, why);
       },
       trace: this.#trace,
@@ -299,7 +299,10 @@ export class TcpNetwork implements Network {
     if (!this.#hearsFrom(id)) this.#peers.get(id)?.links.get('control')?.probe();
   }
 
-  /** Whether a connection from the peer is open. Without one, no late frame of a dead leader can undo the sign of its death. */
+  /**
+   * Whether a connection from the peer is open. A leader is reported gone only without one, so that no late frame makes it seem alive
+   * again.
+   */
   #hearsFrom(id: number): boolean {
     return this.#newestFrom(id) !== undefined;
   }
@@ -368,12 +371,15 @@ export class TcpNetwork implements Network {
     return true;
   }
 
-  /** A fork is not reported as a second cluster, because a leftover member must not stop a member that was forced on purpose. */
+  /**
+   * Whether the peer's membership history has diverged from this member's. That is not reported as a second cluster, because a leftover
+   * member must not stop a member that was started with `forceNewCluster`.
+   */
   #isForked(theirs: readonly DirectoryMark[]): boolean {
     return this.#options.history?.().isForked(theirs) === true;
   }
 
-  /** Delivers a frame, unless either side has learned since the handshake that the two belong to different histories [M9]. */
+  /** Delivers a frame, unless either side has learned since the handshake that the two belong to different cluster histories [M9]. */
   #receive(inbound: TcpInbound, hello: Hello, frame: Uint8Array): void {
     const marks = this.#options.history && decodeMarksFrame(frame);
     if (marks !== undefined) {
@@ -384,7 +390,7 @@ export class TcpNetwork implements Network {
     }
   }
 
-  /** Closes the connection and returns false if its peer belongs to another history. */
+  /** Closes the connection and returns false if its peer belongs to another cluster history, such as another restore. */
   #compare(inbound: TcpInbound, hello: Hello): boolean {
     inbound.comparedWith = this.#marks;
     if (!this.#isOtherCluster(hello, inbound.marks) && !this.#isForked(inbound.marks)) return true;

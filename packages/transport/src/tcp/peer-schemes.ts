@@ -1,4 +1,4 @@
-/** Tells from the peer URLs whether an address must be dialled with TLS. */
+/** Determines from the peer URLs whether an address must be dialled with TLS. */
 
 type Members = readonly { readonly peerUrls: readonly string[] }[];
 type Scheme = 'http' | 'https';

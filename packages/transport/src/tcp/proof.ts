@@ -6,9 +6,9 @@
  *                   <-  challenge: the acceptor's nonce
  *   proof           ->  the dialler's nonce and proof
  *                   <-  confirmation: the acceptor's proof; empty if it refuses the dialler's
- *                   <-  answer or view
+ *                   <-  response or view
  *
- * The dialler proves first, so that a stranger who connects gets nothing from which to guess the token.
+ * The dialler proves first, so that an unauthenticated caller gets nothing from which to guess the token.
  */
 import { randomBytes } from 'node:crypto';
 import type { Socket } from 'node:net';
@@ -32,9 +32,11 @@ export interface HandshakeEnd {
   readonly token: JoinToken | undefined;
 }
 
-/** A message that the member may act on. */
+/** A handshake message that has passed the join token check, or needs none. */
 export interface Received extends HandshakeMessage {
-  /** True if the sender was excused from its proof as an old release. The connection must end when that excuse does. */
+  /**
+   * True if the sender need not prove the join token, because it runs an old release. The connection must close when that exemption ends.
+   */
   readonly isExcused: boolean;
 }
 
@@ -69,7 +71,7 @@ export class DiallingHandshake {
     if (challenge.length !== NONCE_BYTES) throw new WireError(`a challenge of ${challenge.length} bytes`);
     const nonce = randomBytes(NONCE_BYTES);
     this.#transcript.push(challenge, nonce);
-    // A member without a token answers too, because the proof may be optional at the other side.
+    // A member without a token responds too, because the proof may be optional at the other side.
     const proof = token?.proof('dialler', this.#transcript) ?? NOTHING;
     socket.write(envelope(platform, 'proof', Buffer.concat([nonce, proof])));
     this.#reader = new HandshakeReader(platform, 'confirmation');
@@ -88,7 +90,7 @@ export class DiallingHandshake {
   #isExcused({ side, body }: HandshakeMessage): boolean {
     const { socket, token } = this.#end;
     if (this.#isConfirmed || token?.demandsProof(socket) !== true) return false;
-    // A view does not show its sender's version.
+    // The response to a membership query has no protocol version, so assume an old release.
     const isOld = side === 'view' || offerOf(body).highest < SINCE.joinTokenProof;
     if (isOld && token.mayHaveOldPeers) return true;
     throw refusal(this.#end, isOld && side === 'answer' ? TOO_OLD : NO_TOKEN);
@@ -99,10 +101,10 @@ export class AcceptingHandshake {
   readonly #end: HandshakeEnd;
   readonly #versions: VersionRange | undefined;
   #reader: HandshakeReader;
-  /** The first message and this side's nonce, while the proof is due. */
+  /** The first message and this side's nonce, while waiting for the dialler's proof. */
   #challenged: { readonly first: HandshakeMessage; readonly nonce: Uint8Array } | undefined;
 
-  /** Without `versions`, hellos pass unproven. That is for a listener that answers none. */
+  /** Without `versions`, hello messages need no proof of the join token. That mode is for QueryListener, which never responds to them. */
   constructor(end: HandshakeEnd, versions: VersionRange | undefined) {
     this.#end = end;
     this.#versions = versions;
@@ -149,7 +151,8 @@ export class AcceptingHandshake {
     const { platform, socket } = this.#end;
     const isExcused = token.demandsProof(socket);
     if (!isExcused || token.admitsOldCallers) return { ...hello, isExcused };
-    // During an upgrade, an old member may call before it has answered this one. It gets no refusal, so that it dials again soon.
+    // During an upgrade, an old member may dial in before this member has dialled it and learned its version. Close without a refusal, so
+    // that it dials again soon.
     if (token.mayHaveOldPeers) throw new WireError(TOO_OLD);
     const speaks = { ...versions, lowest: SINCE.joinTokenProof };
     socket.write(encodeAnswer(platform, { speaks, from: 0, refusal: 'version' }));

@@ -11,10 +11,10 @@ import { TCP_LIMITS } from './limits.js';
 import { AcceptingHandshake, DiallingHandshake } from './proof.js';
 import { type HostPort, listenAt, plainTransport, type Transport } from './sockets.js';
 
-/** A server is at the address, but has given no view. For example, one side does not accept the other's certificate. */
+/** A server listens at the address, but has not responded to the query. For example, one side does not accept the other's certificate. */
 export class QueryRefused extends Error {}
 
-/** The codes of TLS and of certificates have underscores. System errors such as ECONNRESET may come from a proxy without a member. */
+/** TLS and certificate error codes have underscores. System errors such as ECONNRESET may come from a proxy with no member behind it. */
 function isTlsFailure(error: NodeJS.ErrnoException): boolean {
   const { code = '', syscall } = error;
   return code === 'EPROTO' || (code.includes('_') && syscall === undefined);
@@ -73,7 +73,7 @@ export function askPeer(
   });
 }
 
-/** A temporary listener, used until this process becomes a member. It answers membership queries and nothing else. */
+/** A temporary listener, used until this process becomes a member. It serves membership queries and nothing else. */
 export class QueryListener {
   readonly #platform: Platform;
   readonly #view: () => Uint8Array;
@@ -140,7 +140,7 @@ export class QueryListener {
         if (complete.side === 'hello') {
           const hello = decodeHello(this.#platform, complete.body, VERSIONS);
           if ('from' in hello) this.#onHello(hello);
-          // This process is not a member yet. Close without answering the handshake, so that the peer dials again later.
+          // This process is not a member yet. Close without responding to the handshake, so that the peer dials again later.
           socket.destroy();
           return;
         }

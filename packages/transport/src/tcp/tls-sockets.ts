@@ -63,7 +63,7 @@ export class TlsTransport implements Transport {
   dial(address: string, ip?: string): Socket {
     const { options, dialling } = this.#credentials;
     const mayFallBack = options.plain === 'allowed' && this.schemes?.at(address) !== 'https';
-    // A failed handshake at `ip` must not make the next dial by name a plain one, nor the reverse.
+    // A failed TLS handshake by IP address must not make the next dial by host name fall back to plain TCP, nor the reverse.
     const route = `${address} ${ip ?? ''}`;
     if (mayFallBack && this.#plain.has(route)) {
       const socket = dialSocket(address, ip);

@@ -1,7 +1,6 @@
 /**
- * The simulated Network for any number of members. Its owner provides a scheduler and random numbers, so a seed determines every delay and
- * loss.
- * It simulates the faults that the Network interface allows:
+ * The simulated Network for any number of members. The caller provides a scheduler and random numbers, so a seed determines every delay and
+ * loss. It simulates the faults that the Network interface allows:
  * - delay: each frame has its own latency. Frames on one channel keep their order, but may overtake frames on other channels
  * - drop: a frame is lost, and its sender is not informed
  * - duplicate: a frame arrives again, later and out of order
@@ -31,7 +30,10 @@ export interface MemoryNetworkOptions {
   readonly random: RandomStream;
   /** Limits on the frames in flight, per receiver and channel. */
   readonly queue?: QueueLimits;
-  /** Calls `sent` when the link has had time for a frame's bytes. The latency begins then. Default: links have no bandwidth limit. */
+  /**
+   * Simulates bandwidth: calls `sent` after a frame's transmission time. The latency is added after that. Default: links have no bandwidth
+   * limit.
+   */
   readonly carry?: (from: number, to: number, channel: Channel, bytes: number, sent: () => void) => void;
 }
 
@@ -40,7 +42,7 @@ export interface MemoryEndpointOptions {
   /** Identifies the member's cluster. Members of different clusters refuse each other. */
   readonly clusterId?: number;
   readonly isRemoved?: (id: number) => boolean;
-  /** Returns the data directories that the member knows. Members of different restores refuse each other. */
+  /** Returns the data directory ids that the member knows. Members of different restores refuse each other. */
   readonly history?: () => HistoryJudge;
   /** Keeps the member's previous endpoint open. That endpoint can still send, but no longer receives. */
   readonly isBesideFormer?: boolean;

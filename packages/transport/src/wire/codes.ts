@@ -34,10 +34,13 @@ export const PEER_CODES: Readonly<Record<Exclude<PeerMessageKind, 'raft'>, numbe
   hash: 43,
 };
 
-/** Codes of the frames that carry reports. They bypass the replica (reports.ts), so they are no PeerMessage. */
+/** Codes of the frames that carry status reports. These frames bypass the main loop (reports.ts), so they are not PeerMessages. */
 export const REPORT_CODES = { 'report-request': 39, report: 40, 'backup-progress': 48 } as const;
 
-/** Code of the frame that updates the data directories of a hello. The network reads it (tcp/handshake.ts), so it is no PeerMessage. */
+/**
+ * Code of the frame that updates the handshake's data directory ids. The network consumes it (tcp/handshake.ts), so it is not a
+ * PeerMessage.
+ */
 export const MARKS_CODE = 64;
 
 export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refused', 'unknown'];
@@ -45,7 +48,7 @@ export const FORWARD_STATUSES: readonly ForwardReply['status'][] = ['ok', 'refus
 export const ACK_STATUSES: readonly SnapshotAck['status'][] = ['receiving', 'installed', 'rejected'];
 
 export const HASH_STATUSES: readonly HashMessage['status'][] = ['hashing', 'done', 'missed'];
-/** Status code of a hash that is `done` and is followed by its origin. */
+/** Status code of a finished state hash that is followed by the state's origin (`HashMessage.origin`). */
 export const HASH_WITH_ORIGIN = 3;
 
 /** Entry header flags. CONFIG marks a configuration change. TERM means that a term field follows, because the term has changed. */

@@ -1,17 +1,20 @@
-/** The ids of data directories that members exchange in the handshake, to notice a peer with another history [M9]. */
+/** The ids of data directories that members exchange in the handshake, to detect a peer from another bootstrap or restore [M9]. */
 import type { MemberId } from '@quorate/raft';
 
-/** A member's id, and a number that stands for its data directory. */
+/** A member's id, and the 32-bit id of its data directory (`mark`). */
 export interface DirectoryMark {
   readonly id: MemberId;
   readonly mark: number;
-  /** An applied index at which the member list had this member with this data directory. Absent if the mark has another source. */
+  /**
+   * An applied index at which the member list had this member with this data directory. Absent if the pair was not learned from the member
+   * list.
+   */
   readonly listedAt?: number;
 }
 
-/** The part of a member that its network asks about histories. */
+/** Lets the network check whether a peer shares this member's cluster history. */
 export interface HistoryJudge {
-  /** The data directories that the member knows. The result is the same array until that knowledge changes. */
+  /** The data directory ids that the member knows. The result is the same array until that knowledge changes. */
   readonly marks: readonly DirectoryMark[];
   /** Whether the sender of `theirs` has applied a change of the member list that this member's log cannot contain. */
   isForked(theirs: readonly DirectoryMark[]): boolean;

@@ -1,4 +1,4 @@
-/** Limits that the handshake and the member directory share, so that the handshake can carry whatever the directory stores. */
+/** Limits that the handshake and the member list share, so that the handshake can carry whatever the list stores. */
 
 /** Maximum length of an address or URL: a 253-character DNS name, a colon and a port, plus headroom. */
 export const ADDRESS_CHARS_MAX = 280;

@@ -69,7 +69,7 @@ export interface SnapshotAck {
   readonly status: 'receiving' | 'installed' | 'rejected';
 }
 
-/** Asks a member for its date, in milliseconds since 1970, or reports that date. Requires version 5. */
+/** Asks a member for its wall-clock time, in milliseconds since 1970, or reports that time. Requires version 5. */
 export type DateMessage =
   | { readonly kind: 'date-request'; readonly requestId: number }
   | { readonly kind: 'date'; readonly requestId: number; readonly dateMs: number };
@@ -86,11 +86,17 @@ export interface Origin {
   readonly sources: readonly number[];
   /** Log index of the latest copy, or 0 if there are no sources. */
   readonly copiedIndex: number;
-  /** Index of the latest equal check in which this state took part, or 0. A restart goes back to the value in the snapshot. */
+  /**
+   * Log index of the latest consistency check that included this state and found equal hashes, or 0. A restart reverts to the snapshot's
+   * value.
+   */
   readonly agreedIndex: number;
 }
 
-/** A member's hash of its state at a check entry. `missed` means that the member has passed the entry and has no hash for it. */
+/**
+ * A member's hash of its state at the log entry of a consistency check. `missed` means that the member has passed the entry and has no hash
+ * for it.
+ */
 export interface HashMessage {
   readonly kind: 'hash';
   readonly index: number;
@@ -102,7 +108,8 @@ export interface HashMessage {
 }
 
 /**
- * `check-request` asks the leader for a check after `index`, and `hash-request` asks a member for its hash at `index`. Requires version 6.
+ * `check-request` asks the leader for a consistency check after `index`, and `hash-request` asks a member for its state hash at `index`.
+ * Requires version 6.
  */
 export type CheckMessage = { readonly kind: 'check-request' | 'hash-request'; readonly index: number } | HashMessage;
 
@@ -121,7 +128,7 @@ export type PeerMessageKind = PeerMessage['kind'];
 
 /** A request for a new member id, from a member that cannot trust its data. */
 export interface ReplaceRequest {
-  /** The member's present id. */
+  /** The member's current id. */
   readonly id: MemberId;
   /** Instance id of the data directory that the member will have. It makes the request idempotent. */
   readonly instance: string;
