@@ -6,6 +6,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { frozenFile, type Part, pack, type ReleaseVersion } from '@quorate/testkit/releases/frozen';
+import { formatNames, NAMES_FILE, releasedNames, withRelease } from '@quorate/testkit/releases/names';
 import { ROOT } from '../files.js';
 import { chartOf } from './chart.js';
 import { dataOf } from './data.js';
@@ -24,14 +25,14 @@ const { version } = JSON.parse(readFileSync(path.join(checkout, 'package.json'),
   version: ReleaseVersion;
 };
 
-const PARTS: readonly Part[] = ['programs', 'data', 'chart', 'names'];
+const PARTS: readonly Part[] = ['programs', 'data', 'chart'];
 const shown = (part: Part): string => path.relative(ROOT, frozenFile(part, version));
 const existing = PARTS.filter((part) => existsSync(frozenFile(part, version))).map(shown);
 if (existing.length > 0) fail(`${version} is frozen already. If it is not published yet, remove ${existing.join(' ')}`);
 
 // Nothing is written until all parts are made, so that a failure leaves no half-frozen release.
+const names = withRelease(releasedNames(), version, await namesOf(path.join(checkout, 'api-report'), programs));
 const contents: Readonly<Record<Part, Buffer>> = {
-  names: Buffer.from(await namesOf(version, path.join(checkout, 'api-report'), programs)),
   programs: pack('programs', programsOf(programs)),
   chart: pack('chart', chartOf(checkout)),
   data: pack('data', await dataOf(programs)),
@@ -40,3 +41,5 @@ for (const part of PARTS) {
   writeFileSync(frozenFile(part, version), contents[part]);
   console.log(`${shown(part)}: ${Math.ceil(contents[part].length / 1024)} KiB`);
 }
+writeFileSync(NAMES_FILE, formatNames(names));
+console.log(`${path.relative(ROOT, NAMES_FILE)}: has the names of ${version}`);

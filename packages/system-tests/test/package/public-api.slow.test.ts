@@ -3,9 +3,10 @@
  * `make check` makes sure that the report in api-report/ matches the code.
  */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { ProcessCluster } from '@quorate/testkit';
+import { releasedNames } from '@quorate/testkit/releases/names';
 import { serveCommand } from '../processes/support.js';
 
 const ROOT = new URL('../../../../../', import.meta.url);
@@ -21,36 +22,23 @@ function reported(file: string): ReadonlyMap<string, string> {
   return new Map(linesOf(file).map((line) => line.split(/\??: /, 2) as [string, string]));
 }
 
-/** Returns the names of a release, by section. */
-function released(file: string): ReadonlyMap<string, readonly string[]> {
-  const sections = new Map<string, string[]>();
-  let names: string[] = [];
-  for (const line of linesOf(`released/${file}`)) {
-    if (line.startsWith('[')) sections.set(line.slice(1, -1), (names = []));
-    else names.push(line);
+const RELEASED = releasedNames().sections;
+
+describe('every released name still exists', () => {
+  for (const [section, names] of RELEASED) {
+    if (!/\.(txt|js)$/.test(section)) continue;
+    it(section, async () => {
+      const bundle = new URL(`packages/server/dist/programs/${section}`, ROOT);
+      const today = section.endsWith('.js')
+        ? new Set(Object.keys((await import(bundle.href)) as object))
+        : reported(section);
+      assert.deepEqual(
+        [...names].filter(([name]) => !today.has(name)),
+        [],
+      );
+    });
   }
-  return sections;
-}
-
-const RELEASES = readdirSync(new URL('released/', REPORT));
-
-for (const release of RELEASES) {
-  describe(`every name in api-report/released/${release} still exists`, () => {
-    for (const [section, names] of released(release)) {
-      if (!/\.(txt|js)$/.test(section)) continue;
-      it(section, async () => {
-        const bundle = new URL(`packages/server/dist/programs/${section}`, ROOT);
-        const today = section.endsWith('.js')
-          ? new Set(Object.keys((await import(bundle.href)) as object))
-          : reported(section);
-        assert.deepEqual(
-          names.filter((name) => !today.has(name)),
-          [],
-        );
-      });
-    }
-  });
-}
+});
 
 describe('a running cluster', () => {
   let cluster: ProcessCluster;
@@ -89,7 +77,7 @@ describe('a running cluster', () => {
       else assert.equal(metrics.get(name), [type, ...labels.toSorted()].join(' '), name);
     }
     if (process.platform !== 'linux') return;
-    const ofLibrary = RELEASES.flatMap((release) => released(release).get('prom-client on Linux') ?? []);
+    const ofLibrary = [...(RELEASED.get('prom-client on Linux')?.keys() ?? [])];
     assert.deepEqual(
       ofLibrary.filter((name) => !types.has(name)),
       [],

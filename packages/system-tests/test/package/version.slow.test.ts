@@ -6,6 +6,7 @@ import { test } from 'node:test';
 import { QUORATE_VERSION } from '@quorate/server/common/version';
 import { WORKSPACES } from '@quorate/testkit';
 import { frozenFile, previousRelease } from '@quorate/testkit/releases/frozen';
+import { releasedNames } from '@quorate/testkit/releases/names';
 import { VERSIONS } from '@quorate/transport/wire';
 
 const ROOT = new URL('../../../../../', import.meta.url);
@@ -30,8 +31,8 @@ test('the packages, the chart and the changelog have the version that the progra
 
 test('the previous release is frozen', () => {
   const version = previousRelease();
-  const missing = (['programs', 'data', 'chart', 'names'] as const).filter(
-    (part) => !existsSync(frozenFile(part, version)),
+  const missing = (['programs', 'data', 'chart', 'names'] as const).filter((part) =>
+    part === 'names' ? !releasedNames().releases.includes(version) : !existsSync(frozenFile(part, version)),
   );
   const remedy = 'build a checkout of its tag, and run node tools/dist/freeze/main.js CHECKOUT';
   assert.deepEqual(missing, [], `release ${version} is not frozen (${missing.join(', ')}): ${remedy}`);

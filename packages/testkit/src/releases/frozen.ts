@@ -9,23 +9,21 @@ import { fileURLToPath } from 'node:url';
 import { gunzipSync, gzipSync } from 'node:zlib';
 
 export type ReleaseVersion = `${number}.${number}.${number}`;
-export type Part = 'programs' | 'data' | 'chart' | 'names';
-type Archive = Exclude<Part, 'names'>;
+export type Part = 'programs' | 'data' | 'chart';
 
 const ROOT = fileURLToPath(new URL('../../../../../', import.meta.url));
-const ENCODINGS: Readonly<Record<Archive, BufferEncoding>> = { programs: 'utf8', data: 'base64', chart: 'utf8' };
+const ENCODINGS: Readonly<Record<Part, BufferEncoding>> = { programs: 'utf8', data: 'base64', chart: 'utf8' };
 
 export function frozenFile(part: Part, version: ReleaseVersion): string {
   const files: Readonly<Record<Part, string>> = {
     programs: `packages/system-tests/test/fixtures/quorate-${version}.json.gz`,
     data: `packages/system-tests/test/fixtures/data-${version}.json.gz`,
     chart: `packages/system-tests/test/fixtures/chart-${version}.json.gz`,
-    names: `api-report/released/${version}.txt`,
   };
   return path.join(ROOT, files[part]);
 }
 
-function compare(one: string, other: string): number {
+export function compareVersions(one: string, other: string): number {
   return one.localeCompare(other, 'en', { numeric: true });
 }
 
@@ -36,7 +34,7 @@ export function frozenVersions(part: Part): readonly ReleaseVersion[] {
   return names
     .filter((name) => name === path.basename(frozenFile(part, versionOf(name))))
     .map(versionOf)
-    .toSorted(compare);
+    .toSorted(compareVersions);
 }
 
 /** Returns the release in the changelog's second section. The first section describes the present code, with or without a version. */
@@ -49,15 +47,15 @@ export function previousRelease(): ReleaseVersion {
 export function clusterVersionOf(release: ReleaseVersion): number {
   const page = readFileSync(path.join(ROOT, 'docs', 'operating', 'upgrades.md'), 'utf8');
   const rows = [...page.matchAll(/^\| (\d+) \| (\d+\.\d+\.\d+) \|/gm)];
-  return Number(rows.findLast(([, , first = '']) => compare(first, release) <= 0)?.[1]);
+  return Number(rows.findLast(([, , first = '']) => compareVersions(first, release) <= 0)?.[1]);
 }
 
-export function pack(part: Archive, files: ReadonlyMap<string, Buffer>): Buffer {
+export function pack(part: Part, files: ReadonlyMap<string, Buffer>): Buffer {
   const texts = [...files].map(([name, bytes]) => [name, bytes.toString(ENCODINGS[part])]);
   return gzipSync(JSON.stringify(Object.fromEntries(texts)), { level: 9 });
 }
 
-export function unpack(part: Archive, version: ReleaseVersion, folder: string): void {
+export function unpack(part: Part, version: ReleaseVersion, folder: string): void {
   const files = JSON.parse(gunzipSync(readFileSync(frozenFile(part, version))).toString()) as Record<string, string>;
   for (const [name, text] of Object.entries(files)) {
     const file = path.join(folder, name);

@@ -1,0 +1,28 @@
+/** Tests how `make freeze` extends the list of released names. */
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import type { ReleaseVersion } from '../src/releases/frozen.js';
+import { formatNames, releasedNames, withRelease } from '../src/releases/names.js';
+
+const LIST = '0.9.0\n\n[flags.txt]\n0.9.0 get --json\n';
+
+function freeze(text: string, version: ReleaseVersion, ...flags: readonly string[]): string {
+  const list = withRelease(releasedNames(text), version, new Map([['flags.txt', flags]]));
+  return formatNames(list).replaceAll(/^#.*\n/gm, '');
+}
+
+test('each name has its first release', () => {
+  assert.equal(
+    freeze(LIST, '0.10.0', 'put', 'get --json'),
+    '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n0.10.0 put\n',
+  );
+  assert.equal(freeze(LIST, '0.8.0', 'get --json'), '0.8.0 0.9.0\n\n[flags.txt]\n0.8.0 get --json\n');
+});
+
+test('a name stays in the list when a release lacks it', () => {
+  assert.equal(freeze(LIST, '0.10.0'), '0.9.0 0.10.0\n\n[flags.txt]\n0.9.0 get --json\n');
+});
+
+test('a release that is frozen again replaces its own additions', () => {
+  assert.equal(freeze(freeze(LIST, '0.10.0', 'draft'), '0.10.0', 'put'), freeze(LIST, '0.10.0', 'put'));
+});
