@@ -1,9 +1,7 @@
 /** Tests a client that has one address for several members: a balancer's, or a name's. */
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
-import { once } from 'node:events';
-import { type AddressInfo, connect, createServer, Socket } from 'node:net';
-import { pipeline } from 'node:stream';
+import { Socket } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
 import { rotatingLookup } from '@quorate/api/node/lookups';
 import { GRPC_CODES } from '@quorate/proto';
@@ -31,12 +29,8 @@ async function member(t: TestContext, id: number) {
 /** Connects a client through a balancer that gives each connection to the next of `targets`, and all later ones to the last. */
 async function behindBalancer(t: TestContext, ...targets: readonly { readonly link: Link }[]) {
   const counts = { dials: 0 };
-  const balancer = createServer((near) => {
-    const target = targets[counts.dials++] ?? targets.at(-1);
-    pipeline(near, connect(Number(target?.link.endpoint.split(':')[1]), '127.0.0.1'), near, () => undefined);
-  });
-  await once(balancer.listen(0, '127.0.0.1'), 'listening');
-  const endpoints = [`127.0.0.1:${(balancer.address() as AddressInfo).port}`];
+  const balancer = await Link.to(() => (targets[counts.dials++] ?? targets.at(-1))?.link.endpoint);
+  const endpoints = [balancer.endpoint];
   const client = new Client({ endpoints, callTimeoutMs: 20_000, keepAliveMs: 600_000, backoffMaxMs: 50 });
   t.after(() => client.close().then(() => balancer.close()));
   await client.kv.get('a');

@@ -1,7 +1,5 @@
 /** Tests that whatever follows keys is current again after a restore, and after a lost permission has come back. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import { type AddressInfo, createConnection, createServer, type Socket } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import type { Store } from '@quorate/api';
 import { connect } from '@quorate/client';
@@ -9,6 +7,7 @@ import { connect as connectFromBrowser } from '@quorate/client/browser';
 import type { MemberDoor } from '@quorate/replica';
 import { waitUntil } from '@quorate/testkit';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { Link } from '@quorate/testkit/servers/link';
 import { doorWith, type RunningEtcd, runEtcd } from '@quorate/testkit/servers/server';
 
 function withAnotherId(door: MemberDoor): MemberDoor {
@@ -24,23 +23,13 @@ async function twoClusters(t: TestContext) {
   const [first, second] = [await runEtcd(t), await runEtcd(t, { door: withAnotherId })];
   for (let count = 0; count < 50; count += 1) await first.member.kv.put('other', '');
   let target: RunningEtcd = first;
-  const sockets: Socket[] = [];
-  const cut = (): void => {
-    for (const socket of sockets.splice(0)) socket.destroy();
-  };
-  const proxy = createServer((near) => {
-    const { hostname, port } = new URL(`http://${target.address}`);
-    const far = createConnection(Number(port), hostname.replace(/[[\]]/g, ''));
-    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
-    near.pipe(far).pipe(near);
-  });
-  await once(proxy.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => proxy.close(cut) && cut());
+  const link = await Link.to(() => target.address);
+  t.after(() => link.close());
   const restore = (): void => {
     target = second;
-    cut();
+    link.cut();
   };
-  return { address: `127.0.0.1:${(proxy.address() as AddressInfo).port}`, restored: second.member.kv, restore };
+  return { address: link.endpoint, restored: second.member.kv, restore };
 }
 
 const CLIENTS: Readonly<Record<string, (address: string) => Promise<Store>>> = {

@@ -1,15 +1,14 @@
 /** Tests `restore: 'if-empty'` with members in this process, and a backup in a directory. */
 import assert from 'node:assert/strict';
 import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { pipeline } from 'node:stream';
 import { it, type TestContext } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { type MemberStore, type OpenOptions, open } from '@quorate/replica';
 import { STEADY_ELECTION_MS, waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
+import { Link } from '@quorate/testkit/servers/link';
 import { openArchive } from '../../src/open.js';
 import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { CLUSTER_ID, History, put } from './history.js';
@@ -89,15 +88,9 @@ async function saved(store: MemberStore): Promise<string | undefined> {
 /** Returns an address that leads to `port`. It drops its first connection, as a member does whose handshake has stalled. */
 async function droppingProxy(t: TestContext, port: number): Promise<string> {
   let count = 0;
-  const server = createServer((socket) => {
-    socket.on('error', () => {});
-    count += 1;
-    if (count === 1) socket.destroy();
-    else pipeline(socket, connect(port, '127.0.0.1'), socket, () => {});
-  });
-  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
-  t.after(() => void server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const link = await Link.to(() => (count++ === 0 ? undefined : `127.0.0.1:${port}`));
+  t.after(() => link.close());
+  return link.endpoint;
 }
 
 it('restores into an empty directory, and never again over its data', async (t) => {

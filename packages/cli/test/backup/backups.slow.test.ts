@@ -1,16 +1,15 @@
 /** Tests which member a backup comes from, and the advice for a lost majority. processes/lost-majority.slow.test.ts has real members. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { pipeline, Readable } from 'node:stream';
+import { Readable } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { Client } from '@quorate/client';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { bestSurvivor } from '@quorate/server/common';
 import { nobodyAt, quorate as plainQuorate } from '@quorate/testkit/servers/command-line';
+import { Link } from '@quorate/testkit/servers/link';
 import { testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlain } from '@quorate/testkit/servers/server';
 import { passOn, saveStream } from '../../src/backup/snapshot-file.js';
@@ -29,14 +28,9 @@ function backupFile(t: TestContext): string {
 /** Starts a load balancer that passes each TCP connection to the next address. Resolves with its own address. */
 async function roundRobin(t: TestContext, addresses: readonly string[]): Promise<string> {
   let connections = 0;
-  const server = createServer((socket) => {
-    const { hostname, port } = new URL(`http://${addresses[connections % addresses.length]}`);
-    connections += 1;
-    pipeline(socket, connect(Number(port), hostname.replace(/[[\]]/g, '')), socket, () => {});
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const link = await Link.to(() => addresses[connections++ % addresses.length]);
+  t.after(() => link.close());
+  return link.endpoint;
 }
 
 const keysOf = (json: string): unknown => (JSON.parse(json) as { readonly keys: number }).keys;

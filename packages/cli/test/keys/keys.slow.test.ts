@@ -5,13 +5,14 @@ import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer, request as httpRequest } from 'node:http';
 import { createServer as createHttp2Server } from 'node:http2';
-import { type AddressInfo, connect, createServer as createTcpServer, type Socket } from 'node:net';
+import { type AddressInfo, createServer as createTcpServer } from 'node:net';
 import { type TestContext, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
 import type { Failure, MemberDoor } from '@quorate/replica';
 import { nobodyAt, quorate as plainQuorate, runHangingUp } from '@quorate/testkit/servers/command-line';
 import { guard, PASSWORD } from '@quorate/testkit/servers/guarded-server';
+import { Link } from '@quorate/testkit/servers/link';
 import { Mode, testModes } from '@quorate/testkit/servers/modes';
 import { doorWith, runEtcd as runPlainEtcd } from '@quorate/testkit/servers/server';
 import * as fc from 'fast-check';
@@ -191,27 +192,13 @@ testModes(
 
 /** Starts a member that never responds to a read or write. Resolves with the address of a relay, which then hangs up if `hangsUp` is set. */
 async function runSilent(t: TestContext, { runEtcd }: Mode, hangsUp: boolean): Promise<string> {
-  const sockets: Socket[] = [];
-  const hangUp = (): void => {
-    for (const socket of sockets.splice(0)) socket.destroy();
-  };
-  const ignore = (): void => (hangsUp ? hangUp() : undefined);
+  const ignore = (): void => (hangsUp ? link.cut() : undefined);
   const { address } = await runEtcd(t, {
     door: (door) => doorWith(door, { execute: ignore, put: ignore, read: ignore }),
   });
-  const { hostname, port } = new URL(`http://${address}`);
-  const relay = createTcpServer((near) => {
-    const far = connect(Number(port), hostname.replaceAll(/[[\]]/g, ''));
-    // A command that ends may reset its connection, which must not cut off a command that runs beside it.
-    sockets.push(
-      near.on('error', () => far.destroy()),
-      far.on('error', () => near.destroy()),
-    );
-    near.pipe(far).pipe(near);
-  });
-  await once(relay.listen(0, 'localhost'), 'listening');
-  t.after(() => relay.close());
-  return `localhost:${(relay.address() as AddressInfo).port}`;
+  const link = await Link.to(address);
+  t.after(() => link.close());
+  return link.endpoint;
 }
 
 testModes('each endpoint has its own time limit', async (t, mode) => {
@@ -252,16 +239,14 @@ testModes('commands pass a frozen endpoint, and send no write to it', async (t, 
 });
 
 test('a command behind one address passes a frozen member that gets every other connection', async (t) => {
-  const { hostname, port } = new URL(`http://${(await runPlainEtcd(t)).address}`);
+  const frozen = createTcpServer((socket) => socket.on('error', () => {}).resume());
+  await once(frozen.listen(0, '127.0.0.1'), 'listening');
+  t.after(() => frozen.close());
+  const targets = [`127.0.0.1:${(frozen.address() as AddressInfo).port}`, (await runPlainEtcd(t)).address];
   let dials = 0;
-  const balancer = createTcpServer((near) => {
-    near.on('error', () => {}).resume();
-    if (dials++ % 2 === 1)
-      near.pipe(connect(Number(port), hostname.replaceAll(/[[\]]/g, '')).on('error', () => {})).pipe(near);
-  });
-  await once(balancer.listen(0, 'localhost'), 'listening');
-  t.after(() => balancer.close());
-  const ran = await plainQuorate(['put', 'a', 'b', '-e', `localhost:${(balancer.address() as AddressInfo).port}`]);
+  const link = await Link.to(() => targets[dials++ % 2]);
+  t.after(() => link.close());
+  const ran = await plainQuorate(['put', 'a', 'b', '-e', link.endpoint]);
   assert.deepEqual(ran, { code: 0, out: 'created\n', err: '' });
 });
 

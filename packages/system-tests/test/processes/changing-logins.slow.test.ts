@@ -1,13 +1,12 @@
 /** A fleet behind one address keeps working while its login changes, by the manual's steps. */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { type AddressInfo, createConnection, createServer } from 'node:net';
-import { pipeline } from 'node:stream';
 import { type TestContext, test } from 'node:test';
 import { setTimeout as delay } from 'node:timers/promises';
 import { ClientError, type ClientOptions, type ClientStore, connect } from '@quorate/client';
 import { type ProcessCluster, STEADY_ENV, waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
+import { Link } from '@quorate/testkit/servers/link';
 import { startCluster } from './support.js';
 
 const ROOT_PASSWORD = 'the password of root';
@@ -16,13 +15,9 @@ const TTL_MS = 30_000;
 /** Returns one address that gives each connection to the next member. */
 async function balancerOf(t: TestContext, { members }: ProcessCluster): Promise<string> {
   let turn = 0;
-  const server = createServer({ noDelay: true }, (near) => {
-    const port = Number(members[turn++ % members.length]?.address.split(':')[1]);
-    pipeline(near, createConnection({ host: '127.0.0.1', port, noDelay: true }), near, () => undefined);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const link = await Link.to(() => members[turn++ % members.length]?.address);
+  t.after(() => link.close());
+  return link.endpoint;
 }
 
 /** Starts one of each long-lived thing. Every failure, and every end of such a thing, goes into `problems`. */

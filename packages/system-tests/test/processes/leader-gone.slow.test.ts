@@ -1,26 +1,11 @@
 /** Members with TLS whose election timeout is longer than any wait of this test, each behind a proxy that can reset its connections. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
 import { appendFileSync } from 'node:fs';
-import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import path from 'node:path';
-import { it, type TestContext } from 'node:test';
+import { it } from 'node:test';
 import { ProcessCluster, type ProcessMember, TestCa } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { shortLivedCommand, statusOf } from './support.js';
-
-/** Returns the address of a proxy for the member's peer port. Both ends of its connections are put into `sockets`. */
-async function proxyOf(t: TestContext, { peerAddress }: ProcessMember, sockets: Socket[]): Promise<string> {
-  const server = createServer({ noDelay: true }, (socket) => {
-    const onward = connect({ host: '127.0.0.1', port: Number(peerAddress.split(':')[1]), noDelay: true });
-    socket.on('error', () => onward.destroy());
-    onward.on('error', () => socket.destroy());
-    socket.pipe(onward).pipe(socket);
-    sockets.push(socket, onward);
-  });
-  await once(server.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => void server.close());
-  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
-}
 
 it('reset links keep the leader, and its death needs no timeout', async (t) => {
   const ca = new TestCa(t);
@@ -35,9 +20,12 @@ it('reset links keep the leader, and its death needs no timeout', async (t) => {
   };
   const cluster = await ProcessCluster.create({ size: 3, command: shortLivedCommand, env });
   t.after(() => Promise.all(cluster.members.map((member) => member.kill())).then(() => cluster.stop()));
-  const sockets: Socket[] = [];
+  const links: Link[] = [];
   for (const member of cluster.members) {
-    const setting = `QUORATE_RAFT_ADVERTISE_ADDRESS=${await proxyOf(t, member, sockets)}\n`;
+    const link = await Link.to(member.peerAddress);
+    t.after(() => link.close());
+    links.push(link);
+    const setting = `QUORATE_RAFT_ADVERTISE_ADDRESS=${link.endpoint}\n`;
     appendFileSync(path.join(cluster.folder, `${member.name}.env`), setting);
     member.start();
   }
@@ -51,7 +39,7 @@ it('reset links keep the leader, and its death needs no timeout', async (t) => {
     }, 'a write succeeds');
 
   for (let round = 0; round < 3; round++) {
-    for (const socket of sockets.splice(0)) socket.destroy();
+    for (const link of links) link.cut();
     await write(leader);
     await cluster.waitConverged();
   }

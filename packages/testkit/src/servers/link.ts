@@ -4,6 +4,9 @@ import { type AddressInfo, connect, createServer, type Server, type Socket } fro
 /** Interval at which received data is passed on. */
 const STEP_MS = 10;
 
+/** A server's `host:port` or URL, or a function that chooses one for each new connection. Returning undefined drops that connection. */
+type Target = string | (() => string | undefined);
+
 export class Link {
   /** The `host:port` at which clients connect to this proxy. */
   readonly endpoint: string;
@@ -24,12 +27,17 @@ export class Link {
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
-  private constructor(server: Server, target: string) {
+  private constructor(server: Server, target: Target) {
     this.#server = server;
     this.endpoint = `127.0.0.1:${(server.address() as AddressInfo).port}`;
-    const port = Number(target.split(':').at(-1));
     server.on('connection', (near) => {
-      const far = connect(port, '127.0.0.1');
+      const address = typeof target === 'string' ? target : target();
+      if (address === undefined) {
+        near.destroy();
+        return;
+      }
+      const { hostname } = new URL(address.includes('://') ? address : `tcp://${address}`);
+      const far = connect(Number(address.split(':').at(-1)), hostname.replaceAll(/[[\]]/g, ''));
       near.on('data', (chunk) => (this.bytesForth += chunk.length));
       far.on('data', (chunk) => (this.bytesBack += chunk.length));
       for (const [from, to] of [
@@ -44,7 +52,7 @@ export class Link {
     });
   }
 
-  static async to(target: string): Promise<Link> {
+  static async to(target: Target): Promise<Link> {
     const server = createServer();
     await new Promise<void>((resolve) => {
       server.listen(0, '127.0.0.1', resolve);

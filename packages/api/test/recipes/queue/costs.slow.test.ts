@@ -1,12 +1,11 @@
 /** Tests what a queue costs, and how it behaves at the limits of a real store. */
 import assert from 'node:assert/strict';
-import { once } from 'node:events';
-import net from 'node:net';
 import { test } from 'node:test';
 import { op, type StoreError, when } from '@quorate/api';
 import { connect } from '@quorate/client';
 import { testStore } from '@quorate/replica/test-store';
 import { QUORATE_ETCD, waitUntil } from '@quorate/testkit';
+import { Link } from '@quorate/testkit/servers/link';
 import { MODES, openClients, openMember } from '../../stores.js';
 
 test('a worker makes at most one write for each job, whatever the length of the queue', async () => {
@@ -73,18 +72,7 @@ test('a job just below the size limit is retried and fails like any other', asyn
 
 test("a job's value reaches one worker, once, whatever the number of workers and jobs", async (t) => {
   const opened = await openClients(QUORATE_ETCD);
-  const [host = '', port] = (opened.endpoints[0] ?? '').replace(/^\w+:\/\//, '').split(':');
-  const received: Buffer[][] = [];
-  const relay = net.createServer((client) => {
-    const chunks: Buffer[] = [];
-    received.push(chunks);
-    const server = net.connect(Number(port), host).on('data', (chunk: Buffer) => chunks.push(chunk));
-    for (const socket of [client, server]) socket.on('error', () => {});
-    client.pipe(server).pipe(client);
-  });
-  t.after(() => void relay.close());
   t.after(() => opened.close());
-  await once(relay.listen(0, '127.0.0.1'), 'listening');
   for (const [workers, jobs] of [
     [1, 10],
     [8, 40],
@@ -94,15 +82,17 @@ test("a job's value reaches one worker, once, whatever the number of workers and
     const values = Array.from({ length: jobs }, (_, job) => `<value ${job} of ${name}>`);
     // Half of the jobs are there before the workers start, and the other half come while they watch.
     for (const value of values.slice(0, jobs / 2)) await queue.add(value);
-    const address = `127.0.0.1:${(relay.address() as net.AddressInfo).port}`;
-    const stores = await Promise.all(Array.from({ length: workers }, () => connect(address)));
+    const links = await Promise.all(Array.from({ length: workers }, () => Link.to(opened.endpoints[0] ?? '')));
+    t.after(() => Promise.all(links.map((link) => link.close())));
+    for (const link of links) link.kept = [];
+    const stores = await Promise.all(links.map((link) => connect(link.endpoint)));
     let done = 0;
     for (const store of stores) void store.queue(name).work(() => void (done += 1), { parallel: 2 });
     await waitUntil(async () => (await queue.counts()).workers === workers && done === jobs / 2, 'all workers wait');
     for (const value of values.slice(jobs / 2)) await queue.add(value, { priority: 1 });
     await waitUntil(() => done === jobs, 'all jobs are done');
     await Promise.all(stores.map((store) => store.close()));
-    const text = Buffer.concat(received.splice(0).flat()).toString('latin1');
+    const text = Buffer.concat(links.flatMap((link) => link.kept ?? [])).toString('latin1');
     assert.deepEqual(text.match(/<value \d+ of q\d>/g)?.toSorted(), values.toSorted());
   }
 });
