@@ -2,7 +2,7 @@
  * Tries ordinary heavy use on a member with a heap of 256 MiB, in frozen releases and in this checkout. Each use gets a new
  * member, and the client of the same release. Exits with 1 if this checkout fails a use.
  *
- *     node bench/dist/heavy-use.js [--releases 0.6.0,0.7.0,present] [--only watches]
+ *     node packages/system-tests/dist/test/soak/heavy-use.js [--releases 0.6.0,0.7.0,present] [--only watches]
  */
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
@@ -18,7 +18,7 @@ import type { Client, ClientOptions } from '@quorate/client';
 import { ProcessCluster } from '@quorate/testkit';
 import { type ReleaseVersion, unpack } from '@quorate/testkit/releases/frozen';
 
-const ROOT = fileURLToPath(new URL('../..', import.meta.url));
+const ROOT = fileURLToPath(new URL('../../../../..', import.meta.url));
 const PASSWORD = 'a good password';
 const USE_MS_MAX = 900_000;
 const LINK_BYTES_PER_MS = 2_000;

@@ -2,7 +2,7 @@
  * Kills members of real clusters with default settings, and measures how long writes fail. Prints tables, and writes
  * bench/results/failover.json.
  *
- *     node bench/dist/failover.js [--trials 10] [--kills 50]
+ *     node packages/system-tests/dist/test/soak/kills.js [--trials 10] [--kills 50]
  *
  * failover   Kills the leader of a three-member cluster with SIGKILL. One client writes continuously, and tries the next member after a
  *            refusal. Measures the time from the kill until the cluster acknowledges a write that was sent after the kill.
@@ -18,7 +18,7 @@ import { parseArgs } from 'node:util';
 import { judgeHistory, readHistory } from '@quorate/simulator';
 import { ProcessCluster, type ProcessMember, Workload } from '@quorate/testkit';
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '..', '..');
+const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '../../../../..');
 const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
 const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of acknowledged writes to wait for, both before and after killing a member. */

@@ -1,7 +1,7 @@
 /**
  * Runs a small shop at full speed on three members with a backup, and checks that its use of memory and disk levels off.
  *
- *     node bench/dist/shop.js [--minutes 20] [--customers 64]
+ *     node packages/system-tests/dist/test/soak/shop.js [--minutes 20] [--customers 64]
  *
  * Exits with 1 if a call has failed, or if a figure's peak in the last third of the run is over a fifth above its peak before. Steady growth
  * would put it half above. A shorter stretch makes a poor baseline, because the figures follow the rate, which varies with the machine.
@@ -14,12 +14,13 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
 import { parseArgs } from 'node:util';
+import type { connect } from '@quorate/client';
 import { ProcessCluster, type ProcessMember } from '@quorate/testkit';
 import { openShop } from '@quorate/testkit/common/shop';
-import { positive } from './etcd/options.js';
-import { ROOT } from './etcd/systems.js';
-import { clientOf, programOf } from './jobs/quorate.js';
+import { serveCommand } from '../processes/support.js';
 
+/** The bundle that users install. */
+const CLIENT = new URL('../../../../server/dist/programs/client.js', import.meta.url);
 const MiB = 1024 * 1024;
 const GROWTH_MAX = 1.2;
 const LINES = 40;
@@ -30,6 +31,12 @@ const SHOP = { lifetimeMs: 10_000, leaseMs: 10_000, reports: '* * * * *', onceEv
 const FIGURES = ['member MiB', 'shop MiB', 'store MiB', 'disk MiB', 'backup MiB', 'keys', 'leases'] as const;
 
 type Sample = Readonly<Record<(typeof FIGURES)[number], number>>;
+
+function positive(option: string, text: string): number {
+  const value = Number(text);
+  if (value > 0 && Number.isFinite(value)) return value;
+  throw new Error(`--${option} takes a positive number, not '${text}'`);
+}
 
 const { values } = parseArgs({
   options: { minutes: { type: 'string', default: '20' }, customers: { type: 'string', default: '64' } },
@@ -83,7 +90,7 @@ function growthIn(lines: readonly Sample[]): readonly string[] {
 
 /** Returns the problems that the run has shown. */
 async function run(cluster: ProcessCluster, backup: string): Promise<readonly string[]> {
-  const library = await clientOf(ROOT);
+  const library = (await import(CLIENT.href)) as { connect: typeof connect };
   const store = await library.connect(cluster.addresses());
   const failures: string[] = [];
   const over = new AbortController();
@@ -128,7 +135,7 @@ const backup = await mkdtemp(path.join(tmpdir(), 'quorate-shop-'));
 try {
   const cluster = await ProcessCluster.start({
     size: 3,
-    command: () => [process.execPath, programOf(ROOT, 'quorate'), 'serve'],
+    command: serveCommand,
     env: { QUORATE_BACKUP_URL: pathToFileURL(backup).href, QUORATE_BACKUP_KEEP: '1m' },
   });
   let problems: readonly string[];
