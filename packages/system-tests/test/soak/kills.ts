@@ -1,6 +1,5 @@
 /**
- * Kills members of real clusters with default settings, and measures how long writes fail. Prints tables, and writes
- * bench/results/failover.json.
+ * Kills members of real clusters with default settings, and measures how long writes fail. Prints a table.
  *
  *     node packages/system-tests/dist/test/soak/kills.js [--trials 10] [--kills 50]
  *
@@ -10,17 +9,10 @@
  *            them once writes succeed again, or immediately if all were killed. After each trial and at the end, every member must return
  *            every acknowledged write, and the history must be linearizable.
  */
-import { mkdirSync, writeFileSync } from 'node:fs';
-import os from 'node:os';
-import path from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { parseArgs } from 'node:util';
-import { judgeHistory, readHistory } from '@quorate/simulator';
 import { ProcessCluster, type ProcessMember, Workload } from '@quorate/testkit';
+import { judge, serveCommand } from '../processes/support.js';
 
-const ROOT = path.join(path.dirname(fileURLToPath(import.meta.url)), '../../../../..');
-const QUORATE = path.join(ROOT, 'packages', 'server', 'dist', 'programs', 'quorate.js');
-const RESULTS = path.join(ROOT, 'bench', 'results');
 /** Number of acknowledged writes to wait for, both before and after killing a member. */
 const WRITES = 40;
 /** Goal: in nine of ten trials, writes succeed again within a second of the kill. */
@@ -44,11 +36,7 @@ interface KillTrial {
 }
 
 function start(size: number): Promise<ProcessCluster> {
-  return ProcessCluster.start({ size, command: () => [process.execPath, QUORATE, 'serve'] });
-}
-
-function judge(history: string): readonly string[] {
-  return judgeHistory(readHistory(history)).violations;
+  return ProcessCluster.start({ size, command: serveCommand });
 }
 
 function load(cluster: ProcessCluster, prefix: string, options: { clients: number; thinkMs: number }): Workload {
@@ -174,9 +162,4 @@ console.log(
 const acknowledged = kills.reduce((total, trial) => total + trial.acknowledgedWrites, 0);
 console.log(`acknowledged writes lost in ${kills.length} trials of killing anything: 0 of ${acknowledged}`);
 
-mkdirSync(RESULTS, { recursive: true });
-const machine = { node: process.version, processors: os.cpus().length, model: os.cpus()[0]?.model ?? '' };
-const file = path.join(RESULTS, 'failover.json');
-writeFileSync(file, `${JSON.stringify({ at: new Date().toISOString(), machine, failovers, kills }, undefined, 2)}\n`);
-console.log(`written: ${path.relative(ROOT, file)}`);
 if (!isQuickEnough) process.exitCode = 1;
