@@ -223,12 +223,17 @@ test('a member at its rate limit is skipped', async (t) => {
   assert.equal((await plainQuorate(['put', 'a', 'b', '-e', limited, '-e', address])).out, 'created\n');
 });
 
-testModes('commands pass a frozen endpoint, and send no write to it', async (t, { quorate, runEtcd }) => {
-  const { member, address } = await runEtcd(t);
+/** Starts a server that accepts connections and never sends a byte. Resolves with its address. */
+async function runFrozen(t: TestContext): Promise<string> {
   const server = createTcpServer((socket) => socket.on('error', () => {}).resume());
   await once(server.listen(0, 'localhost'), 'listening');
   t.after(() => server.close());
-  const frozen = `localhost:${(server.address() as AddressInfo).port}`;
+  return `localhost:${(server.address() as AddressInfo).port}`;
+}
+
+testModes('commands pass a frozen endpoint, and send no write to it', async (t, { quorate, runEtcd }) => {
+  const { member, address } = await runEtcd(t);
+  const frozen = await runFrozen(t);
   await Promise.all([member.kv.put('a', '1'), member.kv.put('b', '1')]);
   const passing = ['get a', 'put c 1', 'del b', 'ls', 'history a', 'member list'].map(async (line) => {
     const { code, err } = await quorate([...line.split(' '), '--timeout', '1000h', '-e', frozen, '-e', address]);
@@ -239,10 +244,7 @@ testModes('commands pass a frozen endpoint, and send no write to it', async (t, 
 });
 
 test('a command behind one address passes a frozen member that gets every other connection', async (t) => {
-  const frozen = createTcpServer((socket) => socket.on('error', () => {}).resume());
-  await once(frozen.listen(0, '127.0.0.1'), 'listening');
-  t.after(() => frozen.close());
-  const targets = [`127.0.0.1:${(frozen.address() as AddressInfo).port}`, (await runPlainEtcd(t)).address];
+  const targets = [await runFrozen(t), (await runPlainEtcd(t)).address];
   let dials = 0;
   const link = await Link.to(() => targets[dials++ % 2]);
   t.after(() => link.close());
