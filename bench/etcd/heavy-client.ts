@@ -1,5 +1,5 @@
-/** The child process of heavy.ts. Sends the heavy request that its argument describes, and reports the outcome to its parent. */
-import { type Order, runHeavy } from './heavy.js';
+/** The child process of heavy.ts. Lists all keys at the URL in its argument, and reports the outcome to its parent. */
+import { runHeavy } from './heavy.js';
 
-process.send?.(await runHeavy(JSON.parse(process.argv[2] ?? '') as Order));
+process.send?.(await runHeavy(process.argv[2] ?? ''));
 process.disconnect();

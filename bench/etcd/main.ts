@@ -17,7 +17,7 @@ import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { buildGoClient } from '../load/callers.js';
 import { machine, requireTools, today, versionOf } from './cluster.js';
-import { LIST, measureRound } from './heavy.js';
+import { measureRound } from './heavy.js';
 import { measureLoneRequests } from './lone-requests.js';
 import { FAULTS, measureLoss } from './member-loss.js';
 import { positive } from './options.js';
@@ -117,8 +117,7 @@ async function waits(): Promise<void> {
     results.lone = await measureLoneRequests(LONE_SECONDS * scale, timeoutMs('lone'));
   });
   await attempt('small requests beside a list', async () => {
-    const lists = Array.from({ length: LISTS }, () => LIST);
-    results.list = await inTurns(1, (name) => measureRound(name, lists, results.listedKeys, timeoutMs('list')));
+    results.list = await inTurns(1, (name) => measureRound(name, LISTS, results.listedKeys, timeoutMs('list')));
   });
 }
 

@@ -34,11 +34,7 @@ export async function fillStore(origin: string, keys: number): Promise<void> {
 }
 
 /** Writes the keys in transactions, which is several times faster than fillStore(). */
-export async function bulkFill(
-  origin: string,
-  keys: number,
-  keyAt: (at: number) => { readonly key: Uint8Array; readonly lease?: bigint } = (at) => ({ key: spreadKey(at) }),
-): Promise<void> {
+export async function bulkFill(origin: string, keys: number): Promise<void> {
   const block = headerBlock(origin, '/etcdserverpb.KV/Txn');
   const connection = await LoadConnection.open(origin);
   let next = 0;
@@ -47,7 +43,7 @@ export async function bulkFill(
       const first = next;
       next = Math.min(keys, next + PUTS_PER_TRANSACTION);
       const success = Array.from({ length: next - first }, (_, at) => ({
-        requestPut: { value: VALUE, ...keyAt(first + at) },
+        requestPut: { key: spreadKey(first + at), value: VALUE },
       }));
       const message = framed(TxnRequest.encode({ success }));
       const isAnswered = await new Promise<boolean>((resolve) => connection.call(block, message, resolve));
