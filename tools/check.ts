@@ -13,6 +13,8 @@ const pages = [
   'CONTRIBUTING.md',
   'SECURITY.md',
   'api-report/README.md',
+  'bench/README.md',
+  'tools/README.md',
   ...manual,
   ...filesOf('packages', 'README.md'),
 ];
