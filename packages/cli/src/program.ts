@@ -1,6 +1,7 @@
 /** Defines the CLI's options and help text. Each command is implemented in a separate file that is loaded on demand. */
 
 import { QUORATE_VERSION } from '@quorate/server/common/version';
+import type { ServeModules } from '@quorate/server/running';
 import { Command, CommanderError, InvalidArgumentError, Option } from 'commander';
 import { addBackups } from './backup-program.js';
 import { addCertificates } from './certificates/certificates-program.js';
@@ -17,7 +18,6 @@ import { addStoreCommands } from './keys/store-program.js';
 import { addPlayground } from './playground/playground-program.js';
 import { addQueues } from './queue/queue-program.js';
 import { addSchedules } from './schedule/schedule-program.js';
-import type { ServeModules } from './serve/serve.js';
 import { addServe } from './serve/serve-program.js';
 import { addUi } from './serve/ui-program.js';
 import { addUndo } from './undo/undo-program.js';

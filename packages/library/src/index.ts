@@ -5,9 +5,9 @@
  */
 
 import type { CliIo } from '@quorate/cli/common/io';
-import type { ServeModules } from '@quorate/cli/serve/serve';
 import type { Config, RunningServer, ServerModules } from '@quorate/server';
 import type { EtcdOptions } from '@quorate/server/config';
+import type { ServeModules } from '@quorate/server/running';
 
 export type { CliIo } from '@quorate/cli/common/io';
 export * from '@quorate/replica';
@@ -25,7 +25,7 @@ export async function startServer(
   modules?: Partial<ServerModules>,
   etcdOptions?: EtcdOptions,
 ): Promise<RunningServer> {
-  return await (await import('@quorate/cli/serve/start-server')).startWithDefaults(config, modules, etcdOptions);
+  return await (await import('@quorate/server/run/defaults')).startWithDefaults(config, modules, etcdOptions);
 }
 
 /**
@@ -37,6 +37,6 @@ export async function runCli(
   io: CliIo,
   loadServe?: () => Promise<ServeModules>,
 ): Promise<number> {
-  const load = loadServe ?? (async () => (await import('@quorate/cli/serve/start-server')).MEMBER_MODULES);
+  const load = loadServe ?? (async () => (await import('@quorate/server/run/defaults')).MEMBER_MODULES);
   return await (await import('@quorate/cli/program')).runCli(argv, io, load);
 }

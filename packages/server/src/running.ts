@@ -4,6 +4,7 @@ export { DURATION_MARK, logBlockedThread } from './live/blocked-thread.js';
 export { LiveSettings } from './live/live-settings.js';
 export { METRIC_TABLES, Metrics } from './metrics/metrics.js';
 export { removeAbsentMembers } from './run/absent-members.js';
+export type { ServeModules } from './run/defaults.js';
 export { joinCluster } from './run/join.js';
 export { createLog, type Log, serverLog } from './run/log.js';
 export { watchOver } from './run/member-watch.js';

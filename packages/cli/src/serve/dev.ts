@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { holdByKernel } from '@quorate/io/node';
 import { parseConfig } from '@quorate/server/config';
+import type { ServeModules } from '@quorate/server/running';
 import { listenAtHost, withPort } from '@quorate/transport/tcp';
 import { CliFailure, type CliIo, EXIT } from '../common/io.js';
 import {
@@ -16,7 +17,7 @@ import {
   isVacant,
   noteDevAddress,
 } from '../connection/dev-address.js';
-import { runServer, type ServeModules } from './serve.js';
+import { runServer } from './serve.js';
 
 /** etcd's default client port. */
 const ETCD_PORT = 2379;

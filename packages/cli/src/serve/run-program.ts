@@ -2,11 +2,11 @@
 import { closeSync } from 'node:fs';
 import { isatty } from 'node:tty';
 import { promisify } from 'node:util';
+import type { ServeModules } from '@quorate/server/running';
 import { programArguments } from '../common/argument-bytes.js';
 import { type CliIo, EXIT } from '../common/io.js';
 import { withStatusLine } from '../common/status-line.js';
 import { loadMemberModules } from './open-member.js';
-import type { ServeModules } from './serve.js';
 
 const STANDARD_STREAMS = [0, 1, 2] as const;
 /** Error codes of a write to a pipe without a reader. Windows may report EOF, and a socket ECONNRESET. */

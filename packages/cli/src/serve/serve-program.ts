@@ -1,10 +1,10 @@
 /** Defines `quorate serve`, which has a flag for each setting. */
 import { flagName, type Setting, type SettingKey, settingKeys, settings } from '@quorate/server/config';
+import type { ServeModules } from '@quorate/server/running';
 import { type Command, Option } from 'commander';
 import { envFileOption, onlyOnce } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
 import { examples } from '../connection/client-command.js';
-import type { ServeModules } from './serve.js';
 
 /** The settings that the help shows first, with the word for each one's value. */
 const COMMON: ReadonlyMap<SettingKey, string> = new Map([

@@ -26,8 +26,8 @@ import {
   LiveSettings,
   type Log,
   type OpenMember,
-  type OpenStandalone,
   removeAbsentMembers,
+  type ServeModules,
   type ServerModules,
   serverLog,
   setAside,
@@ -48,12 +48,6 @@ export interface ServeOptions {
   readonly json: boolean;
   /** Available only as a command-line flag. In a config file, the option could stay set and force a new cluster at every restart. */
   readonly forceNewCluster: boolean;
-}
-
-/** Functions that open a member. Tests pass their own. */
-export interface ServeModules {
-  readonly openMember: OpenMember;
-  readonly openStandalone: OpenStandalone;
 }
 
 /** Runs the server and resolves after a requested shutdown. Rejects with a CliFailure if the server stops for any other reason. */

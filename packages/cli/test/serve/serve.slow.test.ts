@@ -15,6 +15,7 @@ import {
   type SettingKey,
 } from '@quorate/server/config';
 import { statusTokenOf } from '@quorate/server/internal';
+import { openWith } from '@quorate/server/run/defaults';
 import {
   accessOf,
   createLog,
@@ -27,7 +28,6 @@ import {
 import { TestCa } from '@quorate/testkit';
 import { FakeMember } from '@quorate/testkit/servers/fake-member';
 import { RawConnection, waitFor } from '@quorate/testkit/servers/sockets';
-import { openWith } from '../../src/serve/open-member.js';
 
 const log: Log = createLog({ level: 'silent', format: 'json' });
 

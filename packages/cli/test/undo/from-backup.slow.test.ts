@@ -9,12 +9,12 @@ import { Archive, ContinuousBackup, noteUnchosen, noteUnproven, openArchive } fr
 import { systemCalendar } from '@quorate/io/node';
 import { open } from '@quorate/replica';
 import { createLog, parseConfig } from '@quorate/server';
+import { openWith } from '@quorate/server/run/defaults';
 import { startServer } from '@quorate/server/running';
 import { RevisionDates } from '@quorate/store/write/revision-dates';
 import { waitUntil } from '@quorate/testkit/common/waiting';
 import { freePorts } from '@quorate/testkit/processes/free-ports';
 import { quorate, type Ran } from '@quorate/testkit/servers/command-line';
-import { openWith } from '../../src/serve/open-member.js';
 
 /** Starts a cluster of one, from the backup `restored` if that is given, and waits for its first full backup. */
 async function backedUp(t: TestContext, restored?: { QUORATE_BACKUP_URL: string }) {

@@ -6,9 +6,9 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { test } from 'node:test';
 import { open } from '@quorate/replica';
-import { createLog } from '@quorate/server/running';
 import { freePorts } from '@quorate/testkit';
-import { openWith } from '../../src/serve/open-member.js';
+import { openWith } from '../../src/run/defaults.js';
+import { createLog } from '../../src/run/log.js';
 
 test('a Raft address without a host is every interface', async (t) => {
   const dir = mkdtempSync(path.join(tmpdir(), 'quorate-open-'));
