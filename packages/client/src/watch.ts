@@ -35,7 +35,6 @@ import { ClusterGuard } from './common/cluster-guard.js';
 import { explainDenial } from './common/denials.js';
 import { ClientError, isPassing } from './common/errors.js';
 import { cancellationOf, createRequestOf, eventsOf } from './common/watch-messages.js';
-import { pause } from './transport/backoff.js';
 import { Cancellation } from './transport/cancellation.js';
 import { type GrpcCall, leave } from './transport/grpc-call.js';
 
@@ -142,7 +141,7 @@ export class WatchStreams {
       }
       this.#settings.onDoubt?.(true);
       this.resumptions += 1;
-      await pause(backoff.nextMs(stream === undefined), cancellation);
+      await cancellation.wait(backoff.nextMs(stream === undefined));
     }
   }
 

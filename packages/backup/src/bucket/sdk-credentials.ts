@@ -3,6 +3,7 @@
  * instance, so it runs only if a setting asks for it.
  */
 import type * as Sdk from '@aws-sdk/credential-provider-node';
+import { within } from '@quorate/io/node';
 import { BucketError } from '../common/errors.js';
 import { type CredentialSource, checkedCredentials } from './credentials.js';
 import importOptional from './import-optional.cjs';
@@ -38,17 +39,12 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
       ignoreCache: true,
       parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
     });
-    const { accessKeyId, secretAccessKey, sessionToken, expiration } = await inTime(chain()).catch(explain);
+    const result = chain().catch(explain);
+    if (!(await within(TIMEOUT_MS, result))) explain(new Error('no response in time'));
+    const { accessKeyId, secretAccessKey, sessionToken, expiration } = await result;
     const credentials = checkedCredentials("the result of Amazon's SDK", accessKeyId, secretAccessKey, sessionToken);
     return { credentials, expiration: expiration?.toJSON() };
   }, Date.now);
-}
-
-function inTime<T>(result: Promise<T>): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => reject(new Error('no response in time')), TIMEOUT_MS).unref();
-    void result.then(resolve, reject).finally(() => clearTimeout(timer));
-  });
 }
 
 /** A service's own message is left out, because it may quote a token. The SDK reports an agent's outage like a missing agent. */

@@ -1,7 +1,6 @@
 /** Retries opening a stream. A stream reports a server error only when it is read, so Calls cannot retry it like a unary call. */
 import type { CallOptions } from '../arguments/options.js';
 import { ClientError } from '../common/errors.js';
-import { pause } from '../transport/backoff.js';
 import { Cancellation } from '../transport/cancellation.js';
 import type { Calls } from './calls.js';
 
@@ -22,7 +21,7 @@ export async function reopening<Result>(
       if (!(error instanceof ClientError) || !(mayPass(error) || calls.renewsToken(error))) throw error;
       const pauseMs = backoff.nextMs(false);
       if (pauseMs >= endMs - performance.now()) throw error;
-      await pause(pauseMs, cancellation);
+      await cancellation.wait(pauseMs);
       if (cancellation.isCanceled) throw error;
     }
   }

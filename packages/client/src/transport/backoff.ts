@@ -1,7 +1,6 @@
 /** Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have failed. */
 import { backoffMs, jittered } from '@quorate/api/common/backoff';
 import type { Settings } from '../arguments/client-options.js';
-import type { Cancellation } from './cancellation.js';
 
 export class Backoff {
   readonly #settings: Settings;
@@ -30,19 +29,4 @@ export class Backoff {
     this.#retries += 1;
     return Math.ceil(jittered(pauseMs, Math.random()));
   }
-}
-
-/** Resolves after the delay, or earlier on cancellation. */
-export async function pause(pauseMs: number, cancellation: Cancellation): Promise<void> {
-  if (pauseMs <= 0 || cancellation.isCanceled) return;
-  await new Promise<void>((resolve) => {
-    const timer = setTimeout(() => {
-      stop();
-      resolve();
-    }, pauseMs);
-    const stop = cancellation.listen(() => {
-      clearTimeout(timer);
-      resolve();
-    });
-  });
 }

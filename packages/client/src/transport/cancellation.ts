@@ -3,6 +3,8 @@
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
+import { pause, systemClock } from '@quorate/api/common/clock';
+import { linked } from '@quorate/api/common/signals';
 
 /** Builds the error message for an abort reason of any type. */
 export function canceledBy(reason: unknown): string {
@@ -46,5 +48,13 @@ export class Cancellation {
     }
     if (this.isCanceled) once();
     return stop;
+  }
+
+  /** Resolves after the delay, or earlier on cancellation. */
+  async wait(delayMs: number): Promise<void> {
+    if (delayMs <= 0) return;
+    const combined = linked(...this.#signals);
+    await pause(systemClock, delayMs, combined.signal);
+    combined.end();
   }
 }

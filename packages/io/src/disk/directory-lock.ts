@@ -22,6 +22,7 @@ import { HeldDirectory, type Ownership } from '../ownership/ownership.js';
 import { Takeover } from '../ownership/takeover.js';
 import { nodeLoop } from '../system/event-loop.js';
 import { systemClock } from '../system/system.js';
+import { sleep } from '../system/timeouts.js';
 import { later } from '../system/timers.js';
 import { claimsIn, type DirectoryClaim, ownClaim, readClaim, removeClaim, stateOf } from './directory-claim.js';
 import { FormerHolders } from './former-holder.js';
@@ -92,7 +93,7 @@ export async function lockDirectory(root: string, options: DirectoryLockOptions 
       lock?.release();
       if (!(error instanceof DirectoryInUse) || attempt === ATTEMPTS) throw error;
     }
-    await pause(randomInt(PAUSE_MS_MAX));
+    await sleep(randomInt(PAUSE_MS_MAX));
   }
 }
 
@@ -179,7 +180,7 @@ class ClaimedDirectory implements DirectoryLock {
         explainAtMs = Infinity;
         for (const name of names) this.#explainWait(name, stillMs);
       }
-      await pause(Math.min(LOOK_MS, stillMs));
+      await sleep(Math.min(LOOK_MS, stillMs));
     }
   }
 
@@ -222,8 +223,4 @@ function refusal(
     ? `already open in this process (pid ${pid})`
     : `in use by the process with pid ${pid}${where}`;
   return new DirectoryInUse(folder, detail, mayAttach);
-}
-
-function pause(delayMs: number): Promise<void> {
-  return new Promise((resolve) => void later(resolve, delayMs));
 }

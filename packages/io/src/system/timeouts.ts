@@ -4,18 +4,17 @@ import { forget, later } from './timers.js';
 /** Maximum delay of a Node.js timer. A timer with a longer delay fires after one millisecond. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
 
-/** Waits for the promise, but no longer than `timeoutMs`. A timeout does not cancel the underlying work. */
-export async function within(timeoutMs: number, ended: Promise<void>): Promise<void> {
-  if (timeoutMs > DELAY_MS_MAX) {
-    await ended;
-    return;
-  }
+/** Returns whether `work` resolves within `timeoutMs`, and rejects if `work` does. A timeout does not cancel the work. */
+export async function within(timeoutMs: number, work: Promise<unknown>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<void>((resolve) => {
-    timer = later(resolve, timeoutMs);
+  const timeout = new Promise<boolean>((resolve) => {
+    if (timeoutMs <= DELAY_MS_MAX) timer = later(() => resolve(false), timeoutMs);
   });
-  await Promise.race([ended, late]);
-  forget(timer);
+  try {
+    return await Promise.race([work.then(() => true), timeout]);
+  } finally {
+    forget(timer);
+  }
 }
 
 export function sleep(delayMs: number): Promise<void> {

@@ -95,7 +95,7 @@ export class Attachment {
       this.outage = error.message;
       this.#warn(error);
       // Let another process try first, and avoid a busy loop if the member stops after every start.
-      await pause(Infinity, signal);
+      await backOff(Infinity, signal);
     }
     this.file.close();
   }
@@ -114,7 +114,7 @@ export class Attachment {
         if (String(error) !== reported && !signal.aborted) this.#warn(error as Error);
         reported = String(error);
       }
-      await pause(failures, signal);
+      await backOff(failures, signal);
     }
     return undefined;
   }
@@ -151,7 +151,7 @@ async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: numb
         warningMs = Infinity;
         warn(`open() still waits for a host that runs, but accepts no connections yet: ${found.message}`);
       }
-      await pause(failures, waiting.signal);
+      await backOff(failures, waiting.signal);
     } finally {
       waiting.end();
     }
@@ -175,7 +175,7 @@ function late(cause: DirectoryInUse, timeoutMs: number): QuorateError {
 }
 
 /** Waits after a number of failed attempts, or until the signal is aborted. */
-async function pause(failures: number, signal: AbortSignal): Promise<void> {
+async function backOff(failures: number, signal: AbortSignal): Promise<void> {
   const pauseMs = jittered(backoffMs(failures, PAUSE_MS, PAUSE_MS_MAX), Math.random());
   await sleep(pauseMs, undefined, { signal }).catch(() => {});
 }

@@ -8,6 +8,7 @@
 import { appendFileSync } from 'node:fs';
 import { open } from 'node:fs/promises';
 import { setTimeout as delay } from 'node:timers/promises';
+import { within } from '@quorate/io/node';
 import { RefusalBudget } from './refusal-budget.js';
 
 export interface AuditEntry {
@@ -171,9 +172,7 @@ export class AuditLog implements Audit {
     this.#refusals.endPeriod();
     if (typeof this.#target === 'string') return await this.#writing;
     // The reader of standard error may never read again.
-    const closed = new AbortController();
-    await Promise.race([this.#writing, delay(LAST_LINES_MS, undefined, closed).catch(() => {})]);
-    closed.abort();
+    if (this.#writing !== undefined) await within(LAST_LINES_MS, this.#writing);
   }
 
   async #write(): Promise<void> {

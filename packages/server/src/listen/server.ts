@@ -4,6 +4,7 @@
  */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { type AddressInfo, Server as NetServer, type Socket } from 'node:net';
+import { within } from '@quorate/io/node';
 import type { TlsAcceptor, TlsAcceptorOptions } from '@quorate/io/tls';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
 import { listenAtHost } from '@quorate/transport/tcp';
@@ -249,9 +250,7 @@ export class HttpServer implements ConnectionsOwner {
         (listener) => new Promise<void>((resolve) => void NetServer.prototype.close.call(listener, () => resolve())),
       ),
     );
-    if (lingerMs > 0 && this.#connections.count > 0) {
-      await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, lingerMs).unref())]);
-    }
+    if (lingerMs > 0 && this.#connections.count > 0) await within(lingerMs, closed);
     this.#connections.closeIdle();
     for (const acceptor of this.#acceptors) acceptor.close();
     await closed;

@@ -1,7 +1,8 @@
 /** Calls counts() of each listed queue for the scrapes. The reads use this member's own state, so they need no worker and no quorum. */
-import { setTimeout as delay, setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
 import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
+import { within } from '@quorate/io/node';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Member, ServedDoor } from '@quorate/replica';
 import { MemberBackend, ownerDoor } from '@quorate/replica/serving';
@@ -56,9 +57,7 @@ export class QueueSampler {
     if (door?.hasLeader() !== true) return undefined;
     if (performance.now() >= this.#nextRoundMs) {
       this.#round ??= this.#runRound(ownerDoor(door)).finally(() => (this.#round = undefined));
-      const waiting = new AbortController();
-      await Promise.race([this.#round, delay(WAIT_MS_MAX, undefined, waiting)]);
-      waiting.abort();
+      await within(WAIT_MS_MAX, this.#round);
     }
     return this.#latest;
   }

@@ -81,7 +81,7 @@ export class LineOutput {
     const deadlineMs = performance.now() + LAST_LINES_MS;
     // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in the file.
     if (this.#isBusy && this.#target.blocks) {
-      pause();
+      blockThread();
       this.#takeResult(null, this.#next().length);
     }
     this.#isBusy = true;
@@ -92,7 +92,7 @@ export class LineOutput {
 
   #writeUntil(deadlineMs: number): void {
     while (this.#waiting.length > 0 && performance.now() < deadlineMs) {
-      if (!this.#writeNow()) pause();
+      if (!this.#writeNow()) blockThread();
     }
   }
 
@@ -169,7 +169,7 @@ export class LineOutput {
 }
 
 /** Blocks this thread for RETRY_MS. */
-function pause(): void {
+function blockThread(): void {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS);
 }
 

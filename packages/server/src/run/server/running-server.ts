@@ -4,6 +4,7 @@
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
  * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
  */
+import { within } from '@quorate/io/node';
 import type { Member } from '@quorate/replica';
 import { errorFields } from '../../common/error-fields.js';
 import type { Config } from '../../config/settings.js';
@@ -80,10 +81,10 @@ export class Server implements RunningServer {
     api.beginStop();
     // Close gRPC first: its connections share the HTTP listeners, which cannot finish closing while connections are open.
     const etcdClosed = etcd.close(timeoutMs / 2);
-    const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]).then(() => {});
-    await within(drained, timeoutMs / 2);
+    const drained = Promise.all([http.drain(Math.min(LINGER_MS, timeoutMs / 4)), etcdClosed]);
+    await within(timeoutMs / 2, drained);
     await this.member.close({ timeoutMs: leftMs() });
-    const clean = await within(drained, leftMs());
+    const clean = await within(leftMs(), drained);
     if (!clean) {
       this.#log.warn({ timeoutMs }, 'SERVER_SHUTDOWN_TIMEOUT is over: closing the remaining connections');
       http.destroyConnections();
@@ -96,18 +97,7 @@ export class Server implements RunningServer {
 
 export async function closeHttp(http: HttpServer, graceMs: number): Promise<void> {
   const drained = http.drain();
-  if (await within(drained, graceMs)) return;
+  if (await within(graceMs, drained)) return;
   http.destroyConnections();
   await drained;
-}
-
-/** Whether the promise resolved in time. */
-async function within(promise: Promise<void>, timeoutMs: number): Promise<boolean> {
-  let timer: NodeJS.Timeout | undefined;
-  const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), timeoutMs);
-  });
-  const isInTime = await Promise.race([promise.then(() => true), late]);
-  clearTimeout(timer);
-  return isInTime;
 }
