@@ -3,7 +3,6 @@
 export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
 export { errorFields } from './common/error-fields.js';
-export { changeInOrder, inLineOrder, lineOf, sequenceOf, WrittenPlaces } from './common/group-order.js';
 export { memberIdText } from './common/member-id.js';
 export { AHEAD_MS_MAX, momentAt } from './common/moments.js';
 export { printable } from './common/printable.js';
@@ -22,5 +21,5 @@ export {
   slowDiskProblems,
   survivorRemark,
 } from './common/problems.js';
-export { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from './common/put-back.js';
+export { isBelowRecipes, reasonToLeave } from './common/put-back.js';
 export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';

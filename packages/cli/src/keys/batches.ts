@@ -1,6 +1,6 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
+import { inLineOrder, lineOf, WrittenPlaces } from '@quorate/api/recipes/queue/copying';
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
-import { inLineOrder, lineOf, WrittenPlaces } from '@quorate/server/common';
 
 /** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
 const KEYS_MAX = 100;

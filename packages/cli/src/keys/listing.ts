@@ -1,8 +1,9 @@
 /** `quorate ls`, `get --prefix`, `watch` and `export`: many keys at once. */
 
+import { sequenceOf } from '@quorate/api/recipes/queue/copying';
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
-import { printable, sequenceOf } from '@quorate/server/common';
+import { printable } from '@quorate/server/common';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';
 import { withProgress } from '../common/progress.js';

@@ -5,8 +5,9 @@
  * tie would produce two winners. Lock and election keys always have leases. Two leased keys therefore share a transaction only if they had
  * the same revision in the source.
  */
+import { WrittenPlaces } from '@quorate/api/recipes/queue/copying';
 import { ClientError, type Operation } from '@quorate/client';
-import { printable, WrittenPlaces } from '@quorate/server/common';
+import { printable } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
 import type { MigrationTarget } from './target.js';
 

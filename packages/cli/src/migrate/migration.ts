@@ -18,8 +18,8 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { patient } from '@quorate/api/common/progress';
+import { lineOf, sequenceOf } from '@quorate/api/recipes/queue/copying';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
-import { lineOf, sequenceOf } from '@quorate/server/common';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
 import { MigrationFailure } from './failure.js';

@@ -1,6 +1,7 @@
 /** The commands of `quorate queue` that change jobs or a whole queue. */
+import { changeInOrder } from '@quorate/api/recipes/queue/copying';
 import type { JobState, QueuedJob } from '@quorate/client';
-import { changeInOrder, printable } from '@quorate/server/common';
+import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';
 import type { ClientFlags } from '../connection/client-command.js';

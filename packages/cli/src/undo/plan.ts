@@ -4,7 +4,8 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { dueMsOf, inLineOrder, isBelowRecipes, lineOf, reasonToLeave, WrittenPlaces } from '@quorate/server/common';
+import { dueMsOf, inLineOrder, lineOf, WrittenPlaces } from '@quorate/api/recipes/queue/copying';
+import { isBelowRecipes, reasonToLeave } from '@quorate/server/common';
 
 /** A key in one of the two states. */
 export interface Stored {

@@ -1,6 +1,6 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
+import { ttlMsUntil } from '@quorate/api/recipes/queue/copying';
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
-import { ttlMsUntil } from '@quorate/server/common';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
 const AT_ONCE_MAX = 8;

@@ -1,8 +1,8 @@
-/** The order of a restore: that of the keys, except within the line of a queue's group (common/group-order.ts). */
+/** The order of a restore: that of the keys, except within the line of a queue's group (api's recipes/queue/copying.ts). */
+import { inLineOrder, lineOf } from '@quorate/api/recipes/queue/copying';
 import type { Key } from '@quorate/store';
 import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';
 import type { Sliced } from '@quorate/store/browse/view';
-import { inLineOrder, lineOf } from '../../common/group-order.js';
 
 /** Offers differences in the order of their keys, and returns the key at which it has ended early, if it has. */
 type Walk = (from: Key, visitor: DifferenceVisitor) => Sliced<Key | undefined>;

@@ -4,8 +4,8 @@
  * Each step reads its values from the history, and adds the values that it replaces to the history. A step that took the history over its
  * budget would destroy the values of the later steps. The last step may do so, because nothing is read after it.
  */
+import { WrittenPlaces } from '@quorate/api/recipes/queue/copying';
 import type { Difference } from '@quorate/store/browse/changes';
-import { WrittenPlaces } from '../../common/group-order.js';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { KEYS_MAX } from './arguments.js';

@@ -5,12 +5,13 @@
  * revision. So it never overwrites a change that the visitor has not seen. Differences that do not fit into one transaction take several
  * steps, each with a call of its own (restore-steps.ts).
  */
+import { dueMsOf, ttlMsUntil } from '@quorate/api/recipes/queue/copying';
 import { updateOf } from '@quorate/replica/serving';
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';
 import { type BrowseView, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
-import { dueMsOf, isBelowRecipes, reasonToLeave, ttlMsUntil } from '../../common/put-back.js';
+import { isBelowRecipes, reasonToLeave } from '../../common/put-back.js';
 import { checks } from '../common/arguments.js';
 import { type PageCallTable, read, write } from '../common/call.js';
 import { from, intervalsOf, LIMIT_DEFAULT, revision, SCOPE, type Scope, shape } from './arguments.js';

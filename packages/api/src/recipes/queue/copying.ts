@@ -8,6 +8,8 @@
 const GROUPS = '/.queue/groups/';
 /** Most digits of a place's value. */
 const DIGITS_MAX = 20;
+/** Length of a time in milliseconds since 1970. */
+const DUE_DIGITS = 13;
 
 /** A key that is copied. As text, `key` has one character for each byte. */
 export interface CopiedKey {
@@ -76,4 +78,24 @@ export function changeInOrder<Job extends { readonly group?: string | undefined 
       return changing;
     }),
   );
+}
+
+/**
+ * Returns the time at which a queue's job is due, in milliseconds since 1970, if the key is the job's delay. A delay has a lease, but no
+ * owner who would write it again. A deleted delay must therefore come back with the rest of its time, or its job would start at once.
+ */
+export function dueMsOf(past: {
+  readonly key: Buffer | string;
+  readonly value: Uint8Array;
+  readonly lease: bigint;
+}): number | undefined {
+  const { key, value, lease } = past;
+  if (lease === 0n || value.length !== DUE_DIGITS || !key.includes('/delays/')) return undefined;
+  const text = String.fromCharCode(...value);
+  return /^\d+$/.test(text) ? Number(text) : undefined;
+}
+
+/** Returns the TTL of a delay that is written now. Its time may have passed since the comparison. */
+export function ttlMsUntil(dueMs: number): number {
+  return Math.max(1, dueMs - Date.now());
 }
