@@ -1,4 +1,4 @@
-/** Internal entry point: the helpers for ids, printable text, problem reports and the socket of a shared data directory. */
+/** Internal entry point: the helpers for ids, printable text, problem reports, bulk writes and the socket of a shared data directory. */
 
 export { backupProblems, backupSummary, isFirstStart } from './common/backup-problems.js';
 export { checkProblems } from './common/check-problems.js';
@@ -23,3 +23,4 @@ export {
 } from './common/problems.js';
 export { isBelowRecipes, reasonToLeave } from './common/put-back.js';
 export { HOST_FOLDER, HOST_SOCKET, SOCKET_ENDPOINT, socketEndpoint, socketPathIn } from './common/shared-socket.js';
+export { TransactionPacker } from './common/transaction-packer.js';

@@ -1,6 +1,7 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
-import { inLineOrder, lineOf, WrittenPlaces } from '@quorate/api/recipes/queue/copying';
+import { groupPrefixOf, inGroupOrder } from '@quorate/api/recipes/queue/copying';
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
+import { TransactionPacker } from '@quorate/server/common';
 
 /** Maximum keys per transaction. Stays below the servers' default limit of 128 operations. */
 const KEYS_MAX = 100;
@@ -27,9 +28,13 @@ export class Batches {
   /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
   readonly #keys = new Set<string>();
   /** The keys of queues' groups, which are written last and in order. */
-  readonly #ofLines = new Map<string, KeyToWrite>();
-  #waiting: KeyToWrite[] = [];
-  #bytes = 0;
+  readonly #ofGroups = new Map<string, KeyToWrite>();
+  readonly #packer = new TransactionPacker<KeyToWrite>({
+    writesMax: KEYS_MAX,
+    bytesMax: BYTES_MAX,
+    bytesOf: ({ key, value }) => key.length + value.length,
+    putOf: (entry) => entry,
+  });
   #count = 0;
   #problem: { readonly error: unknown } | undefined;
 
@@ -39,14 +44,14 @@ export class Batches {
 
   async add(entry: KeyToWrite): Promise<void> {
     const id = entry.key.toString('latin1');
-    if (lineOf(id) !== undefined) {
-      this.#ofLines.set(id, entry);
+    if (groupPrefixOf(id) !== undefined) {
+      this.#ofGroups.set(id, entry);
       return;
     }
     if (this.#keys.has(id)) await this.#all();
     this.#keys.add(id);
-    this.#push(entry);
-    if (!this.#isFull) return;
+    this.#packer.add(entry);
+    if (!this.#packer.isFull) return;
     this.#send();
     if (this.#sent.size >= AT_ONCE_MAX) await Promise.race(this.#sent);
     if (this.#problem !== undefined) throw this.#problem.error;
@@ -55,39 +60,23 @@ export class Batches {
   /** Resolves with the number of keys when all are written. */
   async end(): Promise<number> {
     await this.#all();
-    const places = new WrittenPlaces();
-    for (const entry of inLineOrder([...this.#ofLines.values()], (one) => one)) {
-      if (this.#isFull || places.wouldOvertake(entry)) {
-        await this.#all();
-        places.clear();
-      }
-      places.add(entry);
-      this.#push(entry);
+    for (const entry of inGroupOrder([...this.#ofGroups.values()], (one) => one)) {
+      if (this.#packer.isFull || this.#packer.wouldReorder(entry)) await this.#all();
+      this.#packer.add(entry);
     }
     await this.#all();
     return this.#count;
   }
 
-  get #isFull(): boolean {
-    return this.#waiting.length >= KEYS_MAX || this.#bytes >= BYTES_MAX;
-  }
-
-  #push(entry: KeyToWrite): void {
-    this.#waiting.push(entry);
-    this.#bytes += entry.key.length + entry.value.length;
-  }
-
   async #all(): Promise<void> {
-    if (this.#waiting.length > 0) this.#send();
+    if (this.#packer.writes.length > 0) this.#send();
     await Promise.all(this.#sent);
     this.#keys.clear();
     if (this.#problem !== undefined) throw this.#problem.error;
   }
 
   #send(): void {
-    const entries = this.#waiting;
-    this.#waiting = [];
-    this.#bytes = 0;
+    const entries = this.#packer.take();
     const writing = this.#write(entries)
       .then(
         () => {

@@ -5,9 +5,8 @@
  * tie would produce two winners. Lock and election keys always have leases. Two leased keys therefore share a transaction only if they had
  * the same revision in the source.
  */
-import { WrittenPlaces } from '@quorate/api/recipes/queue/copying';
 import { ClientError, type Operation } from '@quorate/client';
-import { printable } from '@quorate/server/common';
+import { printable, TransactionPacker } from '@quorate/server/common';
 import { MigrationFailure } from './failure.js';
 import type { MigrationTarget } from './target.js';
 
@@ -38,9 +37,12 @@ export interface CopiedChange {
 export class CopyBatch {
   readonly #target: MigrationTarget;
   readonly #keys = new Set<string>();
-  readonly #places = new WrittenPlaces();
-  #operations: Operation[] = [];
-  #bytes = 0;
+  readonly #packer = new TransactionPacker<CopiedChange>({
+    writesMax: OPERATIONS_MAX,
+    bytesMax: BYTES_MAX,
+    bytesOf: ({ bytes }) => bytes,
+    putOf: ({ key, operation: { requestPut } }) => requestPut?.value && { key, value: requestPut.value },
+  });
   /** Source revision of the last change. */
   #lastRevision = 0;
   /** Whether the batch contains a change with `isOrdered` set. */
@@ -54,18 +56,16 @@ export class CopyBatch {
   }
 
   get isEmpty(): boolean {
-    return this.#operations.length === 0;
+    return this.#packer.writes.length === 0;
   }
 
   /** Adds a change to the batch. If the change does not fit, first applies the current batch and starts a new one. */
-  async add({ key, operation, bytes, revision, isOrdered }: CopiedChange): Promise<void> {
+  async add(change: CopiedChange): Promise<void> {
+    const { key, operation, bytes, revision, isOrdered } = change;
     const name = key.toString('latin1');
-    const isFull = this.#operations.length >= OPERATIONS_MAX || this.#bytes + bytes > BYTES_MAX;
-    const value = operation.requestPut?.value;
-    const wouldOvertake = value !== undefined && this.#places.wouldOvertake({ key: name, value });
-    const isApart = wouldOvertake || ((isOrdered || this.#isOrdered) && revision !== this.#lastRevision);
+    const isApart = (isOrdered || this.#isOrdered) && revision !== this.#lastRevision;
     const isAlone = operation.requestPut !== undefined && bytes > REQUEST_BYTES_MAX - MARK_BYTES_MAX;
-    if (!this.isEmpty && (isAlone || isFull || isApart || this.#keys.has(name))) await this.flush();
+    if (!this.isEmpty && (isAlone || !this.#packer.fits(change) || isApart || this.#keys.has(name))) await this.flush();
     if (isAlone && operation.requestPut !== undefined) {
       await this.#target.applyAlone(operation.requestPut).catch((error: unknown) => {
         throw isTooLarge(error) ? tooLarge(key, bytes, error) : error;
@@ -73,9 +73,7 @@ export class CopyBatch {
       return;
     }
     this.#keys.add(name);
-    if (value !== undefined) this.#places.add({ key: name, value });
-    this.#operations.push(operation);
-    this.#bytes += bytes;
+    this.#packer.add(change);
     this.#lastRevision = revision;
     this.#isOrdered ||= isOrdered;
   }
@@ -87,11 +85,10 @@ export class CopyBatch {
 
   async flush(): Promise<void> {
     if (this.isEmpty && this.#revision === this.#target.revision) return;
-    await this.#target.apply(this.#operations, this.#revision);
-    this.#operations = [];
+    const operations = this.#packer.writes.map(({ operation }) => operation);
+    await this.#target.apply(operations, this.#revision);
+    this.#packer.take();
     this.#keys.clear();
-    this.#places.clear();
-    this.#bytes = 0;
     this.#isOrdered = false;
   }
 }

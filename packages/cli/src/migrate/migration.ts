@@ -18,7 +18,7 @@
  */
 import { setTimeout as delay } from 'node:timers/promises';
 import { patient } from '@quorate/api/common/progress';
-import { lineOf, sequenceOf } from '@quorate/api/recipes/queue/copying';
+import { groupPrefixOf, sequenceOf } from '@quorate/api/recipes/queue/copying';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';
@@ -401,7 +401,7 @@ function byChange(one: KeyValue, other: KeyValue): number {
 function* parts(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
   let part: SourceKey[] = [];
   for (const key of listed) {
-    const isTied = key.modRevision === part.at(-1)?.modRevision && lineOf(key.name) !== undefined;
+    const isTied = key.modRevision === part.at(-1)?.modRevision && groupPrefixOf(key.name) !== undefined;
     if (part.length >= VALUES_AT_ONCE && !isTied) {
       yield part;
       part = [];

@@ -4,8 +4,8 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { dueMsOf, inLineOrder, lineOf, WrittenPlaces } from '@quorate/api/recipes/queue/copying';
-import { isBelowRecipes, reasonToLeave } from '@quorate/server/common';
+import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/recipes/queue/copying';
+import { isBelowRecipes, reasonToLeave, TransactionPacker } from '@quorate/server/common';
 
 /** A key in one of the two states. */
 export interface Stored {
@@ -59,9 +59,12 @@ export class UndoPlan {
   /** Whether the batches must be written one after another. */
   isOrdered = false;
   readonly #packed: Buffer[] = [];
-  readonly #places = new WrittenPlaces();
-  #open: UndoWrite[] = [];
-  #openBytes = 0;
+  readonly #packer = new TransactionPacker<UndoWrite>({
+    writesMax: BATCH_KEYS_MAX,
+    bytesMax: BATCH_BYTES_MAX,
+    bytesOf: ({ key, value, present }) => HEAD_BYTES + key.length + value.length + present.length,
+    putOf: (difference) => difference,
+  });
 
   /** Compares two states. `compared` is called for each key. */
   static async of(past: OrderedKeys, present: OrderedKeys, scope: UndoScope, compared: () => void): Promise<UndoPlan> {
@@ -73,14 +76,14 @@ export class UndoPlan {
     while (then !== undefined || now !== undefined) {
       const order = then === undefined ? 1 : now === undefined ? -1 : then.key.compare(now.key);
       const difference = differenceOf(order <= 0 ? then : undefined, order >= 0 ? now : undefined, scope);
-      if (difference?.kind === 'create' && lineOf(difference.key) !== undefined)
+      if (difference?.kind === 'create' && groupPrefixOf(difference.key) !== undefined)
         ofGroups.push({ difference, modRevision: (then as Stored).modRevision });
       else if (difference !== undefined) plan.#add(difference);
       compared();
       if (order <= 0) then = await next(thens);
       if (order >= 0) now = await next(nows);
     }
-    const ordered = inLineOrder(ofGroups, ({ difference, modRevision }) => ({ ...difference, modRevision }));
+    const ordered = inGroupOrder(ofGroups, ({ difference, modRevision }) => ({ ...difference, modRevision }));
     for (const { difference } of ordered) plan.#add(difference);
     plan.isOrdered ||= ofGroups.length > 0;
     plan.#pack();
@@ -104,10 +107,10 @@ export class UndoPlan {
   /** All differences in ascending order of keys, also those of groups. */
   *inKeyOrder(): Generator<UndoWrite> {
     const ofGroups: UndoWrite[] = [];
-    for (const one of this) if (lineOf(one.key) !== undefined) ofGroups.push(one);
+    for (const one of this) if (groupPrefixOf(one.key) !== undefined) ofGroups.push(one);
     ofGroups.sort((one, other) => other.key.compare(one.key));
     for (const one of this) {
-      if (lineOf(one.key) !== undefined) continue;
+      if (groupPrefixOf(one.key) !== undefined) continue;
       while (ofGroups.at(-1)?.key.compare(one.key) === -1) yield ofGroups.pop() as UndoWrite;
       yield one;
     }
@@ -115,22 +118,17 @@ export class UndoPlan {
   }
 
   #add(difference: UndoWrite): void {
-    const { kind, key, value, present } = difference;
-    const bytes = HEAD_BYTES + key.length + value.length + present.length;
-    const isFull = this.#open.length === BATCH_KEYS_MAX || this.#openBytes + bytes > BATCH_BYTES_MAX;
-    if (isFull || this.#places.wouldOvertake(difference)) this.#pack();
-    this.#places.add(difference);
-    this.counts[kind] += 1;
+    if (!this.#packer.fits(difference)) this.#pack();
+    this.#packer.add(difference);
+    this.counts[difference.kind] += 1;
     this.isOrdered ||= difference.dueMs > 0;
-    this.#open.push(difference);
-    this.#openBytes += bytes;
   }
 
   #pack(): void {
-    if (this.#open.length === 0) return;
-    const packed = Buffer.allocUnsafeSlow(this.#openBytes);
+    if (this.#packer.writes.length === 0) return;
+    const packed = Buffer.allocUnsafeSlow(this.#packer.bytes);
     let at = 0;
-    for (const { kind, key, value, present, modRevision, dueMs } of this.#open) {
+    for (const { kind, key, value, present, modRevision, dueMs } of this.#packer.take()) {
       at = packed.writeDoubleLE(modRevision, packed.writeUInt8(KINDS.indexOf(kind), at));
       at = packed.writeDoubleLE(dueMs, at);
       for (const part of [key, value, present]) {
@@ -139,9 +137,6 @@ export class UndoPlan {
       }
     }
     this.#packed.push(packed);
-    this.#places.clear();
-    this.#open = [];
-    this.#openBytes = 0;
   }
 }
 

@@ -1,12 +1,12 @@
 /**
- * Keeps the order of a queue's groups when keys are copied, or many jobs are changed.
+ * Rules for tools that copy or restore a queue's keys (keys.ts), or change many jobs. They preserve delays and the order within groups.
  *
- * A group's *line* is a folder with a key for each job's *place*. The folder's own key names the job that has the turn. Revisions order the
- * places, and values order those of one revision. A copy gets new revisions, so it must write the places in their old order.
+ * A group has a prefix, with a position key for each waiting job. The key that equals the prefix names the job that may run. Revisions
+ * order the position keys, and values order those of one revision. A copy gets new revisions, so it must write them in their old order.
  */
 
 const GROUPS = '/.queue/groups/';
-/** Most digits of a place's value. */
+/** Most digits of a position key's value. */
 const DIGITS_MAX = 20;
 /** Length of a time in milliseconds since 1970. */
 const DUE_DIGITS = 13;
@@ -19,22 +19,22 @@ export interface CopiedKey {
   readonly modRevision?: number | undefined;
 }
 
-/** Returns the line to which a key belongs, if any. */
-export function lineOf(key: Buffer | string): string | undefined {
+/** Returns the prefix of the group to which a key belongs, if any. */
+export function groupPrefixOf(key: Buffer | string): string | undefined {
   const at = key.indexOf(GROUPS);
   const end = at === -1 ? 0 : key.indexOf('/', at + GROUPS.length) + 1;
   if (end === 0) return undefined;
   return typeof key === 'string' ? key.slice(0, end) : key.toString('latin1', 0, end);
 }
 
-/** Returns the number that orders the places of one revision, or 0 if the key is no place. */
+/** Returns the number that orders the position keys of one revision, or 0 for any other key. */
 export function sequenceOf({ key, value }: CopiedKey): number {
-  const isPlace = value.length <= DIGITS_MAX && (lineOf(key) ?? key).length < key.length;
-  return (isPlace && Number(String.fromCharCode(...value))) || 0;
+  const isPosition = value.length <= DIGITS_MAX && (groupPrefixOf(key) ?? key).length < key.length;
+  return (isPosition && Number(String.fromCharCode(...value))) || 0;
 }
 
-/** Sorts keys of lines into the order in which a copy writes them: the turns, and then the places. */
-export function inLineOrder<Item>(items: readonly Item[], keyOf: (item: Item) => CopiedKey | undefined): Item[] {
+/** Sorts keys of groups into the order in which a copy writes them: the position keys come last. */
+export function inGroupOrder<Item>(items: readonly Item[], keyOf: (item: Item) => CopiedKey | undefined): Item[] {
   return items
     .map((item) => {
       const copied = keyOf(item);
@@ -43,26 +43,6 @@ export function inLineOrder<Item>(items: readonly Item[], keyOf: (item: Item) =>
     })
     .toSorted((one, other) => one.revision - other.revision || one.sequence - other.sequence)
     .map(({ item }) => item);
-}
-
-/** The places in one transaction. Their values come from the producers' clocks, so a later place may have a lower value. */
-export class WrittenPlaces {
-  readonly #lastSequences = new Map<string | undefined, number>();
-
-  /** Whether the key could overtake a place of this transaction, and so must begin the next one. */
-  wouldOvertake(copied: CopiedKey): boolean {
-    const sequence = sequenceOf(copied);
-    return sequence !== 0 && sequence <= (this.#lastSequences.get(lineOf(copied.key)) ?? 0);
-  }
-
-  add(copied: CopiedKey): void {
-    const sequence = sequenceOf(copied);
-    if (sequence !== 0) this.#lastSequences.set(lineOf(copied.key), sequence);
-  }
-
-  clear(): void {
-    this.#lastSequences.clear();
-  }
 }
 
 /** Changes all jobs at once, except that the jobs of one group follow each other. */

@@ -4,8 +4,8 @@
  * Each step reads its values from the history, and adds the values that it replaces to the history. A step that took the history over its
  * budget would destroy the values of the later steps. The last step may do so, because nothing is read after it.
  */
-import { WrittenPlaces } from '@quorate/api/recipes/queue/copying';
 import type { Difference } from '@quorate/store/browse/changes';
+import { TransactionPacker } from '../../common/transaction-packer.js';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 import { KEYS_MAX } from './arguments.js';
@@ -18,27 +18,25 @@ const CHANGE_BYTES_MAX = 192;
 export class RestoreSteps {
   /** Number of steps that have begun. */
   count = 0;
-  readonly #places = new WrittenPlaces();
-  #keys = 0;
-  #bytes = 0;
+  readonly #packer = new TransactionPacker<Difference>({
+    writesMax: KEYS_MAX,
+    bytesMax: STEP_BYTES_MAX,
+    bytesOf: ({ key, right }) => 2 * key.length + (right?.value.length ?? 0),
+    putOf: ({ right }) => right,
+  });
   /** Bytes that all changes add to the history, and the part of the steps before the last. */
   #growthBytes = 0;
   #earlierGrowthBytes = 0;
 
   /** Adds a change from `left` to `right`, to the last step if it fits. */
-  add({ key, left, right }: Difference): void {
-    const bytes = 2 * key.length + (right?.value.length ?? 0);
-    const isApart = right !== undefined && this.#places.wouldOvertake(right);
-    if (this.count === 0 || isApart || this.#keys === KEYS_MAX || this.#bytes + bytes > STEP_BYTES_MAX) {
+  add(change: Difference): void {
+    const { key, left } = change;
+    if (this.count === 0 || !this.#packer.fits(change)) {
       this.count += 1;
-      this.#places.clear();
-      this.#keys = 0;
-      this.#bytes = 0;
+      this.#packer.take();
       this.#earlierGrowthBytes = this.#growthBytes;
     }
-    if (right !== undefined) this.#places.add(right);
-    this.#keys += 1;
-    this.#bytes += bytes;
+    this.#packer.add(change);
     // A deleted key that comes back replaces nothing.
     if (left !== undefined) this.#growthBytes += CHANGE_BYTES_MAX + key.length + left.value.length;
   }
