@@ -5,17 +5,13 @@ import { turns } from '@quorate/grpc';
 import type { BudgetClaim } from '../budget/claim.js';
 import { claimOf, endCharged, onEviction } from './claims.js';
 import type { ListedDeadline } from './deadlines.js';
-import { GatheredBytes } from './gathered-bytes.js';
 import { Peer } from './peer.js';
+import { declaredBytesOf, discardBody, limitUnreadBody, readBody } from './request-body.js';
 import * as answers from './responses.js';
 import { StreamSocket } from './stream-socket.js';
 import type { HttpRequest, HttpResponse } from './types.js';
 
-/**
- * Time and size limits for draining the body of a rejected request. Without draining, closing the socket would reset the connection, and
- * the client would lose the response.
- */
-export const LINGER_MS = 1000;
+/** Most bytes of a rejected request's body that are discarded before its connection closes. */
 const LINGER_BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ExchangeOwner {
@@ -59,7 +55,7 @@ export class NodeExchange implements Exchange {
   readonly #owner: ExchangeOwner;
   readonly #incoming: IncomingMessage;
   readonly #outgoing: ServerResponse;
-  #body: GatheredBytes | undefined;
+  #stopReading: (() => void) | undefined;
   /** Whether the client is waiting for `100 Continue` before sending the body. */
   #awaitsContinue: boolean;
   #answered = false;
@@ -83,7 +79,7 @@ export class NodeExchange implements Exchange {
 
   /** Rejects the request. If its Content-Length exceeds the size limit, the connection is closed. Otherwise node:http discards the body. */
   refuse(response: HttpResponse): void {
-    this.#send(response, this.#declaredBytes() > this.#owner.bodyBytesMax);
+    this.#send(response, declaredBytesOf(this.#incoming) > this.#owner.bodyBytesMax);
   }
 
   /** Rejects a request for which the budget has no room, and closes its connection. */
@@ -97,39 +93,25 @@ export class NodeExchange implements Exchange {
     this.#send(unknown ? answers.OUTCOME_UNKNOWN : answers.TIMED_OUT, !this.#incoming.complete);
   }
 
-  #declaredBytes(): number {
-    return Number(this.#incoming.headers['content-length'] ?? 0);
-  }
-
   #hasBody(): boolean {
-    return this.#declaredBytes() > 0 || this.#incoming.headers['transfer-encoding'] !== undefined;
+    return declaredBytesOf(this.#incoming) > 0 || this.#incoming.headers['transfer-encoding'] !== undefined;
   }
 
   #readBody(): void {
     const incoming = this.#incoming;
-    if (this.#declaredBytes() > this.#owner.bodyBytesMax) {
-      this.#send(answers.bodyTooLarge(this.#owner.bodyBytesMax), true);
-      return;
-    }
+    const bytesMax = this.#owner.bodyBytesMax;
+    this.#stopReading = readBody(incoming, this.#outgoing, { bytesMax }, (body) => {
+      if (typeof body === 'string') this.#send(answers.bodyTooLarge(bytesMax), true);
+      else this.#handOver(body);
+    });
+    // A body that is declared too large gets no `100 Continue`.
+    if (this.#answered) return;
     if (this.#awaitsContinue) this.#outgoing.writeContinue();
     this.#awaitsContinue = false;
-    this.#body = new GatheredBytes();
-    this.claim?.enter('waiting');
     onEviction(incoming, (reason) => this.turnAway(reason));
-    incoming.on('data', (chunk: Buffer) => {
-      const body = this.#body;
-      if (this.#answered || body === undefined) return;
-      const { bodyBytesMax } = this.#owner;
-      if (body.length + chunk.length > bodyBytesMax) this.#send(answers.bodyTooLarge(bodyBytesMax), true);
-      else if (this.claim?.keep(body.length + chunk.length) !== false) body.push(chunk);
-    });
-    incoming.once('end', () => {
-      if (!this.#answered) this.#handOver(this.#body?.take());
-    });
   }
 
   #handOver(body: Uint8Array | undefined): void {
-    this.#body = undefined;
     this.claim?.enter('working');
     onEviction(this.#incoming, undefined);
     const { method, path } = this;
@@ -142,7 +124,7 @@ export class NodeExchange implements Exchange {
   #send(response: HttpResponse, isCutOff: boolean): void {
     if (this.#answered) return;
     this.#answered = true;
-    this.#body = undefined;
+    this.#stopReading?.();
     const outgoing = this.#outgoing;
     // Also close the connection if the client is still waiting for `100 Continue`. That client might still send its body, and the server
     // could not tell the body from a new request.
@@ -161,7 +143,7 @@ export class NodeExchange implements Exchange {
     if (cutOff) this.#linger(body);
     else {
       endCharged(outgoing, body);
-      if (!this.#incoming.complete && this.#hasBody()) this.#limitRest();
+      if (this.#hasBody()) limitUnreadBody(this.#incoming, this.#owner.requestTimeoutMs);
     }
     this.#owner.onEnd(this, response.status, response);
   }
@@ -169,36 +151,15 @@ export class NodeExchange implements Exchange {
   /** Sends the response, drains the request up to LINGER_MS or LINGER_BYTES_MAX, then closes the connection. */
   #linger(body: string | Buffer): void {
     const incoming = this.#incoming;
-    const outgoing = this.#outgoing;
-    let discarded = 0;
-    const timer = setTimeout(() => end(), LINGER_MS).unref();
-    const end = (): void => {
-      clearTimeout(timer);
-      if (!outgoing.writableEnded) outgoing.end();
-    };
-    outgoing.write(body);
-    incoming.on('data', (chunk: Buffer) => {
-      discarded += chunk.length;
-      if (discarded > LINGER_BYTES_MAX) end();
-    });
-    incoming.once('end', end);
-    incoming.once('close', end);
-    incoming.resume();
+    this.#outgoing.write(body);
+    const end = discardBody(incoming, LINGER_BYTES_MAX, () => this.#outgoing.end());
     // An HTTP/2 stream loses no response by ending early.
     if (incoming.complete || incoming.destroyed || incoming.socket instanceof StreamSocket) end();
-  }
-
-  /** Closes the connection if the client is still sending the request body `requestTimeoutMs` after the server has responded. */
-  #limitRest(): void {
-    const incoming = this.#incoming;
-    const timer = setTimeout(() => incoming.socket.destroy(), this.#owner.requestTimeoutMs).unref();
-    incoming.once('close', () => clearTimeout(timer));
   }
 
   #abandon(): void {
     if (this.#answered) return;
     this.#answered = true;
-    this.#body = undefined;
     this.#owner.onEnd(this, 0);
   }
 }

@@ -6,8 +6,8 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { BudgetClaim } from '../budget/claim.js';
 import { type HttpClaims, headBytesOf, unreadBodyBytesMax } from './claims.js';
-import { LINGER_MS } from './exchange.js';
 import { dropLaterRequests } from './heads.js';
+import { LINGER_MS } from './request-body.js';
 
 /** Maximum number of queued requests per connection. Beyond this limit, the server rejects the request and closes the connection. */
 export const PIPELINED_MAX = 128;

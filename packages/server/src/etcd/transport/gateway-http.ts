@@ -12,15 +12,12 @@ import { REFUSAL_TRAILER } from '@quorate/proto/refusals';
 import type { BudgetClaim, Cause } from '../../budget/claim.js';
 import onDemand from '../../common/on-demand.cjs';
 import { claimOf, endCharged, onEviction } from '../../listen/claims.js';
-import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { onInputEnd } from '../../listen/input-end.js';
 import { Peer } from '../../listen/peer.js';
+import { discardBody } from '../../listen/request-body.js';
 import { StreamSocket } from '../../listen/stream-socket.js';
 import { JSON_TYPE } from '../../listen/types.js';
 import { authorizationOf, type CallContext, type RpcFailure, trailersOf } from '../common/service.js';
-
-/** How long to keep draining a request after responding. Closing immediately would reset the connection and lose the response. */
-const LINGER_MS = 1000;
 
 const DEADLINE: RpcFailure = {
   code: GRPC_CODES.DEADLINE_EXCEEDED,
@@ -148,11 +145,10 @@ function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
     if (incoming.complete || socket.destroyed) return;
     // An HTTP/2 stream loses no response by ending early.
     if (socket instanceof StreamSocket) socket.destroySoon();
-    const timer = setTimeout(() => socket.destroy(), LINGER_MS);
-    socket.once('close', () => clearTimeout(timer));
-    incoming.on('data', () => {});
-    incoming.once('end', () => socket.destroySoon());
-    incoming.resume();
+    const end = discardBody(incoming, Infinity, () =>
+      incoming.readableEnded ? socket.destroySoon() : socket.destroy(),
+    );
+    socket.once('close', end);
   };
   if (outgoing.writableFinished) close();
   else outgoing.once('finish', close);
@@ -221,42 +217,4 @@ export function writeHead(
     'grpc-metadata-content-type': 'application/grpc',
     ...(isLast ? { connection: 'close' } : {}),
   });
-}
-
-export type Body = Buffer | 'too-large' | 'too-slow';
-
-/** Reads a request body, subject to a size limit, a timeout and the budget. Calls `done` once, unless the response is over first. */
-export function readBody(
-  outgoing: ServerResponse,
-  { bytesMax, timeoutMs }: { readonly bytesMax: number; readonly timeoutMs: number },
-  done: (body: Body) => void,
-): void {
-  const incoming = outgoing.req;
-  const claim = claimOf(incoming);
-  const gathered = new GatheredBytes();
-  const stop = (): void => {
-    clearTimeout(timer);
-    incoming.off('data', add).off('end', whole);
-    outgoing.off('close', stop);
-  };
-  const end = (body: Body): void => {
-    stop();
-    claim?.enter('working');
-    done(body);
-  };
-  const add = (chunk: Buffer): void => {
-    if (gathered.length + chunk.length > bytesMax) end('too-large');
-    else if (claim?.keep(gathered.length + chunk.length) === false) stop();
-    else gathered.push(chunk);
-  };
-  const whole = (): void => end(gathered.take());
-  const timer = setTimeout(() => end('too-slow'), timeoutMs);
-  outgoing.once('close', stop);
-  claim?.enter('waiting');
-  if (Number(incoming.headers['content-length'] ?? 0) > bytesMax) {
-    end('too-large');
-    return;
-  }
-  incoming.on('data', add);
-  incoming.once('end', whole);
 }

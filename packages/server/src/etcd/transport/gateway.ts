@@ -25,12 +25,13 @@ import { refusalOfInvalid } from '@quorate/proto/refusal-texts';
 import { slicedWork } from '@quorate/replica/serving';
 import { FEW_STEPS, nextSlice, SLICE_STEPS } from '@quorate/store';
 import { claimOf } from '../../listen/claims.js';
+import { readBody } from '../../listen/request-body.js';
 import { encodingFailed, STARTING } from '../common/errors.js';
 import type { List, Reply, RpcFailure, Served } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { type CallCount, type CallCounts, CLIENT_VERSION_HEADER } from './call-counts.js';
 import type { TrafficFacts } from './call-traffic.js';
-import { answer, answerFailure, evicted, HttpCallContext, readBody, timeoutOf, writeHead } from './gateway-http.js';
+import { answer, answerFailure, evicted, HttpCallContext, timeoutOf, writeHead } from './gateway-http.js';
 import { GatewayStream } from './gateway-stream.js';
 import { sendJsonList } from './json-list.js';
 import { JsonObjects } from './json-objects.js';
@@ -138,7 +139,8 @@ export class Gateway {
       return;
     }
     const limits = { bytesMax: REFUSED_BODY_BYTES_MAX, timeoutMs: this.#options.receiveTimeoutMs };
-    readBody(outgoing, limits, (body) => {
+    readBody(incoming, outgoing, limits, (body) => {
+      call.claim?.enter('working');
       if (call.isDone) return;
       answerFailure(outgoing, failure, this.#isStopping || typeof body === 'string');
       call.over();
@@ -200,7 +202,8 @@ export class Gateway {
     then: (message: unknown) => void,
   ): void {
     const limits = { bytesMax: this.bodyBytesMax, timeoutMs: this.#options.receiveTimeoutMs };
-    readBody(outgoing, limits, (body) => {
+    readBody(outgoing.req, outgoing, limits, (body) => {
+      call.claim?.enter('working');
       if (call.isDone) return;
       if (body === 'too-slow') {
         reply.fail(SLOW_BODY);

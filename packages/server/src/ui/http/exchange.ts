@@ -3,8 +3,8 @@
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { onAbort } from '@quorate/api';
 import { chargeUnread, claimOf, endCharged, onEviction } from '../../listen/claims.js';
-import { GatheredBytes } from '../../listen/gathered-bytes.js';
 import { onInputEnd } from '../../listen/input-end.js';
+import { readBody } from '../../listen/request-body.js';
 import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
 import { encodeResult } from './result.js';
@@ -12,7 +12,7 @@ import { encodeResult } from './result.js';
 /** Interval at which a stream's visitor is judged again and gets a comment, which keeps proxies from closing the stream. */
 const HEARTBEAT_MS = 5_000;
 /** Longest time for which the visitor may leave a response unread, or go on sending a request that has been answered. */
-const STALLED_MS = 30_000;
+export const STALLED_MS = 30_000;
 /** Most bytes of a stream that may wait for the visitor. Only a call that does not wait for send() can reach this limit. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
 /** Most arrays, objects and commas of a body. The longest list of keys has a third of them. */
@@ -102,23 +102,16 @@ export class PageExchange {
   #read(bytesMax: number): Promise<Buffer> {
     const { incoming } = this;
     return new Promise((resolve, reject) => {
-      const body = new GatheredBytes();
-      const tooLarge = (): void =>
-        reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
-      if (Number(incoming.headers['content-length']) > bytesMax) return tooLarge();
-      const claim = claimOf(incoming);
-      const gather = (chunk: Buffer): void => {
-        if (body.length + chunk.length > bytesMax) tooLarge();
-        else if (claim?.keep(body.length + chunk.length) !== false) body.push(chunk);
-      };
-      claim?.enter('waiting');
-      incoming.on('data', gather).once('end', () => {
-        claim?.enter('working');
-        resolve(body.take());
+      const stopReading = readBody(incoming, this.#outgoing, { bytesMax }, (body) => {
+        if (typeof body === 'string') {
+          reject(new CallError(413, 'request-too-large', `the request is longer than ${bytesMax} bytes`));
+          return;
+        }
+        claimOf(incoming)?.enter('working');
+        resolve(body);
       });
       onAbort(this.signal, () => {
-        incoming.off('data', gather);
-        body.take();
+        stopReading();
         reject(OVER);
       });
     });
@@ -209,13 +202,4 @@ export class PageExchange {
     endCharged(this.#outgoing, typeof body === 'string' ? Buffer.from(body) : body, () => this.#deadline?.refresh());
     this.#over.abort(this.error ?? OVER);
   }
-}
-
-/** Closes the connection if the request's body is still arriving long after the response. node:http would discard it for ever. */
-export function limitRest(incoming: IncomingMessage, outgoing: ServerResponse): void {
-  outgoing.once('finish', () => {
-    if (incoming.complete) return;
-    const timer = setTimeout(() => void (incoming.complete || incoming.socket.destroy()), STALLED_MS).unref();
-    incoming.once('close', () => clearTimeout(timer));
-  });
 }

@@ -6,9 +6,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { claimOf } from '../../listen/claims.js';
 import type { ForeignListener } from '../../listen/early-responses.js';
 import { OwnHosts } from '../../listen/own-hosts.js';
+import { limitUnreadBody } from '../../listen/request-body.js';
 import type { AnyTable, BareContext, PageCall } from '../common/call.js';
 import { CallError } from '../common/errors.js';
-import { limitRest, PageExchange, STOPPING } from './exchange.js';
+import { PageExchange, STALLED_MS, STOPPING } from './exchange.js';
 import { sendFile, sendText } from './files.js';
 import { foreignReason, mayBeRebound } from './origin.js';
 
@@ -55,7 +56,7 @@ export class PageHandler {
   handle(incoming: IncomingMessage, outgoing: ServerResponse, base: string, url: string = incoming.url ?? ''): void {
     const { frameAncestors = [], onFault } = this.#options;
     const [path = ''] = url.slice(base.length).split('?', 1);
-    limitRest(incoming, outgoing);
+    outgoing.once('finish', () => limitUnreadBody(incoming, STALLED_MS));
     if (path === '') {
       // The page's addresses are relative. So is this one, because a proxy may have removed a part of the path.
       sendText(outgoing, 302, 'Found', { location: `./${base.slice(base.lastIndexOf('/') + 1)}/` });
