@@ -1,6 +1,9 @@
 /**
  * Tracks deadlines that all have the same timeout. They form a linked list in order of expiry, and a single timer waits for the earliest
  * one. Adding or removing a deadline allocates nothing, which makes this cheaper than one timer per deadline.
+ *
+ * gRPC's DeadlineWheel allows any timeout, but rounds up by some milliseconds. This list is exact, because a write's deadline competes
+ * with the member's own timeout of the same length, which can give another status.
  */
 
 export interface ListedDeadline {
