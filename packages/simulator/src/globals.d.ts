@@ -9,5 +9,5 @@ declare class TextDecoder {
   decode(bytes: Uint8Array): string;
 }
 
-/** The declarations of the client's clock name this type. The simulator has no such value. */
+/** Needed only by the type declarations of the client's clock. The simulator never uses an AbortSignal. */
 type AbortSignal = unknown;

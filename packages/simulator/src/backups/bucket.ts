@@ -1,6 +1,6 @@
 /**
- * A bucket in virtual time. During the storm it delays requests, fails them, loses their responses, and is sometimes down or full for a
- * while. In some runs it refuses every overwrite, also after the storm.
+ * A bucket in virtual time. During fault injection it delays requests, fails them, loses their responses, and is sometimes down or full for
+ * a while. In some runs it refuses every overwrite, even after faults stop.
  */
 import { BucketError, MemoryBucket } from '@quorate/backup';
 import type { Stream } from '../world/random.js';
@@ -9,7 +9,7 @@ import type { World } from '../world/world.js';
 /** One process that uses the bucket. */
 export interface BucketUser {
   readonly name: string;
-  /** False once the process has ended. Its requests that are on the way still arrive. */
+  /** False once the process has ended. Its requests in flight still arrive. */
   isAlive(): boolean;
   /** Delivers a response to the process. */
   enter(run: () => void): void;
@@ -30,13 +30,13 @@ export class FaultyBucket {
   readonly #overwritten: (name: string) => void;
   readonly #isLocked: boolean;
   readonly #fullChance: number;
-  /** Services report a lack of space as their own fault or as the client's. */
+  /** The error kind of a full bucket. Some services report a server error, others a client error. */
   readonly #fullKind: 'unavailable' | 'denied';
   #downUntilMs = 0;
-  /** Deletions make room before the quota is lifted. */
+  /** A temporary storage quota. While it applies, only deletions free up space. */
   #quota = { bytes: 0, untilMs: 0 };
 
-  /** `periodMs` is the time between two uploads, by which all delays are measured. */
+  /** `periodMs` is the upload interval. All delays are proportional to it. */
   constructor(world: Surroundings, periodMs: number, overwritten: (name: string) => void) {
     const random = world.random.stream('bucket');
     this.#world = world;
@@ -93,7 +93,7 @@ export class FaultyBucket {
     return schedule.nowMs < this.#quota.untilMs && usedBytes() >= this.#quota.bytes;
   }
 
-  /** A late request may arrive after its repetition, and after the files of the next leader. */
+  /** A late request may arrive after its retry, and after the files of the next leader. */
   #drawDelayMs(): number {
     const isLate = this.#world.isStorm && this.#random.chance(this.#lateChance);
     return this.#periodMs * this.#random.between(0, isLate ? 12 : 0.1);

@@ -2,7 +2,7 @@
  * Rebuilds states from a bucket as a restore does, and compares what comes out with the reference model. The rule `backup` is broken if:
  *
  * - the keys at any restored revision, or the leases and the time after any entry, differ from the model's;
- * - replaying the log from one full does not give the hash of the next;
+ * - replaying the log from one full backup does not give the hash of the next;
  * - less can be restored than a leader has reported as uploaded;
  * - the log has a hole that no leader has reported as a gap.
  */
@@ -36,7 +36,7 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
     const next = fulls[at + 1];
     const { state, problem } = await replay(archive, catalog, full, next?.index ?? Infinity, model);
     reached = state.appliedIndex;
-    // A full may arrive before the log that leads to it.
+    // A full backup may reach the bucket before the log files that precede it.
     const isLogLate = catalog.timelines.every(({ runs }) => runs.every(({ last }) => last <= reached));
     const isGap = problem?.kind === 'missing' && (expected.hasGaps || isLogLate);
     require(problem === undefined || isGap, RULE, () => `from ${full.name}: ${problem?.message}`);
@@ -48,7 +48,7 @@ export async function checkRestores(archive: Archive, oracle: Oracle, expected: 
   return model.compared;
 }
 
-/** Ends a replay at the next full. */
+/** Thrown to end a replay at the next full backup. */
 class Arrived extends Error {}
 
 /** Rebuilds from `full` as a restore does, and compares the state after each entry. */
@@ -93,7 +93,7 @@ function hashOf(state: StateMachine): string {
   return hash.digest('hex');
 }
 
-/** The model's keys at rising revisions. They are built from its events, because the model compacts its history. */
+/** The reference model's keys, advanced revision by revision. They are built from its events, because the model compacts its history. */
 class ModelKeys {
   compared = 0;
   readonly #oracle: Oracle;

@@ -1,6 +1,6 @@
 /**
- * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults, and clients of the whole
- * store. At random moments of the storm, and once after it, the bucket is restored as if all members had been lost (restores.ts).
+ * Runs clusters whose members back up to a faulty bucket, with the real uploader. The scenario has the usual faults, and StoreClients. At
+ * random moments during fault injection, and once after it, the bucket is restored as if all members had been lost (restores.ts).
  */
 import { Archive, BackupKey, ContinuousBackup, MemoryBucket, type UploadLimits } from '@quorate/backup';
 import type { EventLoop } from '@quorate/io';
@@ -16,7 +16,7 @@ import type { World } from '../world/world.js';
 import { FaultyBucket } from './bucket.js';
 import { checkRestores, RULE } from './restores.js';
 
-/** Number of restores during the storm. */
+/** Number of restores during fault injection. */
 const RESTORES = 3;
 const KEY = new BackupKey(new Uint8Array(32).fill(7));
 
@@ -25,7 +25,7 @@ export interface BackupRunOptions extends RunOptions {
   readonly plant?: (archive: Archive) => void;
 }
 
-/** Only scenarios with clients of the whole store have a reference model. */
+/** Draws a scenario with StoreClients, because only those have a reference model. */
 export function backupScenarioOf(seed: number): Scenario {
   const random = new SeededRandom(seed).stream('backup scenario');
   for (;;) {
@@ -69,7 +69,7 @@ class Backups implements Guests {
   readonly #bucket: FaultyBucket;
   /** The backups of all processes, also of those that have ended. */
   readonly #all: ContinuousBackup[] = [];
-  /** The highest index that was reported as uploaded by a leader that had seen or made its base. */
+  /** The highest index that any leader has reported as uploaded and restorable. */
   #uploadedIndex = 0;
   /** The model's index when the cluster had recovered. */
   #finalIndex: number | undefined;

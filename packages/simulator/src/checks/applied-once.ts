@@ -2,9 +2,9 @@
  * Checks the rule `applied once`: of all the log entries of one write, only the first that the store accepts has an effect, and each later
  * one gets the first one's response or a refusal.
  *
- * The check knows which write a ticket belongs to from the client, and never forgets a write. A store may refuse a ticket for reasons that
- * the model does not follow, such as the size of its sessions. So a witness, a real state machine that never restarts, applies the log too.
- * The model takes nothing from the witness but its refusals, and every member must agree with the model (oracle.ts).
+ * The check knows which write a request id belongs to from the client, and never forgets a write. A store may refuse a request id for
+ * reasons that the model does not follow, such as the size of its sessions. So a shadow, a real state machine that never restarts, applies
+ * the log too. The model takes nothing from the shadow but its refusals, and every member must agree with the model (oracle.ts).
  */
 
 import { StateMachine } from '@quorate/core';
@@ -15,9 +15,9 @@ import { describe, type Question, tell } from './questions.js';
 import { require } from './violation.js';
 
 const RULE = 'applied once';
-/** Milliseconds for which a session outlasts its last write. Only the counts use this. */
+/** Milliseconds for which a session outlasts its last write. Only the statistics use this. */
 const SESSION_MS = 600_000;
-/** Errors with which the store turns an attempt away, without running it. */
+/** Errors with which the store rejects an attempt without running it. */
 const REFUSALS: ReadonlySet<string> = new Set(['session-lost', 'user-empty', 'auth-old', 'permission-denied']);
 
 /** The situations that runs with sessions count, to show that they occur. */
@@ -43,11 +43,11 @@ export type Situation =
 export class AppliedOnce {
   readonly #witness: StateMachine;
   readonly #writes = new Map<string, Question>();
-  /** The log's date when each write was applied. */
+  /** The wall-clock time, as recorded in the log, at which each write was applied. */
   readonly #datesMs = new Map<Question, number>();
-  /** The witness's response to the current entry. */
+  /** The shadow state machine's response to the current entry. */
   #response: Response | undefined;
-  /** By how many the current entry has lessened the witness's sessions. */
+  /** Net number of sessions that the current entry has removed from the shadow state machine. */
   #ended = 0;
   readonly #opened = new Set<number>();
   readonly counts: Partial<Record<Situation, number>> = {};
@@ -65,7 +65,7 @@ export class AppliedOnce {
     this.#writes.set(nameOf(ticket), question);
   }
 
-  /** Call this for each entry, in the order of the log. The witness has no use for configurations. */
+  /** Call this for each entry, in log order. Configuration entries are applied without their data, which the shadow does not need. */
   witness(entry: Entry): void {
     const { sessions } = this.#witness.store.numbered;
     const before = sessions.count;
@@ -76,7 +76,7 @@ export class AppliedOnce {
     else if (applied.kind === 'auth') this.count('sessions ended by authentication', this.#ended);
   }
 
-  /** Returns whether the model must run the command that witness() has just seen. */
+  /** Returns whether the model must run the command that applyToShadow() has just seen. */
   isNew({ ticket }: Command, index: number): boolean {
     const response = this.#response;
     const code = response?.kind === 'error' ? response.code : '';
@@ -105,7 +105,7 @@ export class AppliedOnce {
   }
 }
 
-/** Returns the response as the model has it, which does not mark errors as final. */
+/** Drops an error's `isFinal` flag, which the reference model does not have. */
 export function withoutFinal(response: Response): Response {
   if (response.kind !== 'error') return response;
   const { kind, code, position } = response;

@@ -13,7 +13,7 @@
  *   newest snapshot     an older snapshot never replaces a member's newest one
  *   kept for transfer   while a leader sends a snapshot to a responsive member, it keeps the log entries that follow the snapshot
  *   fresh read          a linearizable read sees everything that any leader had committed when the read began
- *   at most once        no client write without a ticket is committed at two indexes
+ *   at most once        no client write without a request id is committed at two indexes
  */
 
 import type { Replica } from '@quorate/core';

@@ -268,7 +268,8 @@ export class ClusterRules {
 
   /**
    * Checks that no put or transaction commits twice. Each of these commands carries a unique value, so a repeat is a bug. Deletes and
-   * compactions are not checked, because clients may send identical ones. A command with a ticket may commit twice: see applied-once.ts.
+   * compactions are not checked, because clients may send identical ones. A command with a request id may commit twice: see
+   * applied-once.ts.
    */
   #noteWrite({ index, type, data }: Entry, checksum: number): void {
     if (type === 'config' || !containsCommand(data)) return;

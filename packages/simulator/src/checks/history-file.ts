@@ -45,6 +45,7 @@ export function readHistory(text: string): Operation[] {
   return text.split('\n').flatMap((line, i) => (line.trim() === '' ? [] : [readOperation(line, i + 1)]));
 }
 
+/** Checks a history for linearizability and stale revisions. */
 export function judgeHistory(operations: readonly Operation[]): JudgedHistory {
   const byKey = new Map<string, Operation[]>();
   for (const operation of operations) {

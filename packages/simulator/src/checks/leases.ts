@@ -16,7 +16,7 @@ import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Number of heartbeat intervals that a member must miss to count as paused (see lessor.ts in @quorate/replica). */
+/** Number of heartbeat intervals that a member must miss to count as paused (see lessor.ts in @quorate/core). */
 const STANDSTILL_HEARTBEATS = 3;
 const MS = 1000;
 
@@ -24,7 +24,7 @@ export interface LeaseRulesOptions {
   readonly clockSkew: number;
   readonly tickMs: number;
   readonly heartbeatTicks: number;
-  /** Milliseconds by which the dates of all machines have jumped together. A leader may report them as an outage. */
+  /** Milliseconds by which the wall clocks of all machines have jumped together. A leader may report them as an outage. */
   readonly jumpedMs?: () => number;
 }
 
@@ -60,7 +60,7 @@ export class LeaseRules {
   #leastLead = Number.POSITIVE_INFINITY;
   /** Sum of the outages that leaders have reported, in milliseconds. */
   #skippedMs = 0;
-  /** Like #leastLead, for the puts with a TTL and their key time. */
+  /** Like #minLeadMs, but for puts with a TTL, measured on the clock by which keys expire. */
   #leastKeyLead = Number.POSITIVE_INFINITY;
 
   constructor(options: LeaseRulesOptions) {
@@ -81,7 +81,7 @@ export class LeaseRules {
     }
     if ('timeMs' in operation) this.#checkStamp(applied, operation.timeMs);
     else if (timeMs !== undefined) this.#checkStamp(applied, timeMs);
-    // A member extrapolates dates with its monotonic clock, so the rule holds only if the clocks run at the right rate.
+    // A member extrapolates wall-clock time with its monotonic clock, so the rule holds only if the clocks run at the right rate.
     if (this.#options.clockSkew === 0) this.#checkKeyTime(applied);
   }
 
@@ -125,8 +125,7 @@ export class LeaseRules {
   }
 
   /**
-   * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in cluster-time.ts of
-   * @quorate/replica.
+   * Checks that the timestamps in commands advance no faster than the fastest member clock. See inequality (1) in core's cluster-time.ts.
    */
   #checkStamp({ question, nowMs, command }: ModelledCommand, stampMs: number): void {
     const leadMs = stampMs - nowMs * this.#rateMax;

@@ -31,7 +31,7 @@ export type KeyVerdict =
 
 /** The search represents each value of a key as a number. This special number means that the key does not exist. */
 const ABSENT = 0;
-/** A special value for the field Step.leaves, meaning that the operation does not change the key. */
+/** A special value for the field SearchStep.valueAfter, meaning that the operation does not change the key. */
 const KEEPS = -1;
 /**
  * A sentinel that matches no value of the key. If an operation's response contradicts itself, the operation gets this sentinel as its
@@ -44,8 +44,8 @@ interface Step {
   readonly operation: Operation;
   readonly isKnown: boolean;
   /**
-   * The value that the key must have before the operation. Undefined if no particular value is required; `findsNot` may then still rule out
-   * one value.
+   * The value that the key must have before the operation. Undefined if no particular value is required; `excludedValue` may then still
+   * rule out one value.
    */
   readonly finds: number | undefined;
   readonly findsNot: number | undefined;
@@ -55,7 +55,7 @@ interface Step {
    * A label for writes of unknown outcome that can substitute for each other: the search tries only one write per label. Undefined for all
    * other operations.
    *
-   * All deletes share one label. Writes whose values no operation saw share a label if their `finds` is the same.
+   * All deletes share one label. Writes whose values no operation saw share a label if their `requiredValue` is the same.
    */
   readonly alike: string | undefined;
 }

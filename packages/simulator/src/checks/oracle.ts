@@ -1,6 +1,6 @@
 /**
- * Checks the store against a reference model (StoreModel of @quorate/replica). The model applies the committed log, which yields the
- * expected client responses, watch events and member states. The checks are:
+ * Checks the store against a reference model (StoreModel of @quorate/store). The model applies the committed log, which yields the expected
+ * client responses, watch events and member states. The checks are:
  *
  * - Each response must match the model's response to the same entry.
  * - Each member's revision, compaction, time and leases must match the model's at the same log index.
@@ -192,7 +192,7 @@ export class Oracle {
 
   /**
    * Checks a read against the reference model. The model may lag behind a member during a simulation step, so call this only after the step
-   * that answered the read has ended.
+   * that served the read has ended.
    */
   read(read: RangeRead): void {
     this.#reads.push(read);

@@ -22,7 +22,7 @@
  *   assertion           an assertion in the simulated code failed
  *   exception           the simulated code threw an error
  *   backup              a bucket restores something else, or less, than the cluster had (backups/restores.ts)
- *   stays restorable    a reported moment of a backup is lost (test/runs/operator/judge.ts)
+ *   stays restorable    a reported restore point is lost (test/runs/operator/judge.ts)
  *   right state         a restore or an undo gives a state of another moment or cluster (test/runs/operator/judge.ts)
  *   simulator           the simulator itself has a bug
  */

@@ -23,7 +23,7 @@ export interface SimulateIo {
   readonly command: string;
   out(text: string): void;
   err(text: string): void;
-  /** Reads a text file that a person has made. Default: as UTF-8. */
+  /** Reads a text file that the user supplies. Default: decodes it as UTF-8. */
   readonly readText?: (file: string) => Promise<string>;
 }
 
@@ -73,7 +73,7 @@ const OPTIONS = {
   help: { type: 'boolean', short: 'h', default: false },
 } as const satisfies ParseArgsConfig['options'];
 
-/** The work beside the simulator's own clients. */
+/** An extra workload that runs alongside the simulator's built-in clients. */
 type Workload = RecipeName | 'backups';
 
 const MINUTE_MS = 60_000;

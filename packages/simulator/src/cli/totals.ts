@@ -19,7 +19,7 @@ export interface Summary {
   readonly crashes: number;
   /** Number of faults by kind. */
   readonly faults: Readonly<Record<string, number>>;
-  /** Number of times that each situation of client sessions has occurred. */
+  /** Number of times that each session event, such as a lost response or an expiry, has occurred. */
   readonly sessions: Readonly<Record<string, number>>;
   /** Current and peak resident memory of the process. */
   readonly residentBytes: number;

@@ -25,7 +25,8 @@ interface Pending {
 }
 
 /**
- * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. Group (group.ts) implements this interface.
+ * The state and services that a MachineHost, one simulated member, needs from the simulated cluster. MachineCluster (group.ts) implements
+ * this interface.
  */
 export interface HostOwner {
   readonly scenario: MachineScenario;
@@ -132,7 +133,7 @@ export class MachineHost {
   /**
    * Runs a callback in the member's simulated process. The callback waits while the process is paused.
    *
-   * `life` identifies one run of the process, from start to crash. If that run has ended, the callback is dropped.
+   * `incarnation` identifies one run of the process, from start to crash. If that run has ended, the callback is dropped.
    */
   enter(run: () => void, life: number = this.#life): void {
     if (life !== this.#life || !this.isRunning) return;
@@ -173,7 +174,7 @@ export class MachineHost {
     });
   }
 
-  // ---- duties ----------------------------------------------------------------------------------------------------
+  // ---- main loop -------------------------------------------------------------------------------------------------
 
   #later(delayMs: number, run: () => void): void {
     const life = this.#life;

@@ -14,7 +14,7 @@ export class MachineClient {
   #host: MachineHost;
   #stopped = false;
   isIdle = true;
-  /** Number of answered calls. */
+  /** Number of successful calls. */
   served = 0;
 
   constructor(group: Group, number: number) {
@@ -111,6 +111,6 @@ export class MachineClient {
 
 interface Attempt {
   isOver: boolean;
-  /** True while the request is in flight: sent, but not yet answered or refused. */
+  /** True while the request is in flight: sent, but without a response or refusal yet. */
   isUnderWay: boolean;
 }

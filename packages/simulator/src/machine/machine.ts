@@ -26,8 +26,8 @@ export interface Call {
   /** Virtual time at which the call ended, in milliseconds. Infinity while the call is pending. */
   endedMs: number;
   /**
-   * The outcome is `ok` if the call was answered, and `rejected` if it was not executed. If the outcome is `unknown`, the call may execute
-   * at any time after its start, or never.
+   * The outcome is `ok` if the call got a response, and `rejected` if it was not executed. If the outcome is `unknown`, the call may
+   * execute at any time after its start, or never.
    */
   outcome: OperationOutcome | 'pending';
   /** Set only if the outcome is `ok`. */

@@ -123,7 +123,7 @@ class Run {
     }
   }
 
-  /** Runs events until the clock reaches `untilMs` or `isEnough()` returns true. */
+  /** Runs events until the clock reaches `untilMs` or `isDone()` returns true. */
   #until(untilMs: number, isEnough: () => boolean): void {
     const { schedule, scenario } = this.#group;
     while (schedule.nowMs < untilMs && !isEnough()) {

@@ -11,7 +11,7 @@ export interface SimulateOptions<M extends Machine = Machine> extends MachineUnd
   readonly runs?: number;
   /** Overrides for the scenarios generated from the seeds. */
   readonly change?: Partial<MachineScenario>;
-  /** Maximum number of timeline lines in the report; default 60. */
+  /** Maximum number of event log lines in the report; default 60. */
   readonly linesMax?: number;
 }
 
@@ -31,7 +31,7 @@ export interface FailedSimulation {
   readonly change: Partial<MachineScenario>;
   readonly rule: string;
   readonly message: string;
-  /** Human-readable report: the timeline, the violated rule, and how to replay the run. */
+  /** Human-readable report: the event log, the violated rule, and how to replay the run. */
   readonly report: string;
 }
 

@@ -1,4 +1,4 @@
-/** Replays the committed log in a store of its own. A judge thus sees every change, whatever the members have compacted or lost. */
+/** Replays the committed log in a store of its own. A checker thus sees every change, whatever the members have compacted or lost. */
 
 import { containsCommand, raisedTo } from '@quorate/core';
 import type { Entry } from '@quorate/raft';

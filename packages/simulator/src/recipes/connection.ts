@@ -32,7 +32,7 @@ const PATIENCE_MS = 5_000;
 const NO_LIMIT = 2 ** 30;
 /** Probability that a call switches to a different member. */
 const MOVE_CHANCE = 0.02;
-/** Probability that a serializable read reaches another member unnoticed, as behind a proxy. */
+/** Probability that a serializable read is silently routed to another member, as behind a proxy. */
 const STRAY_CHANCE = 0.3;
 
 const REFUSED: Failure = { ok: false, code: 'no-leader', outcome: 'rejected', message: 'the member is down' };
@@ -47,7 +47,7 @@ type Answer<Value> = (result: Result<Value>) => void;
 export interface DoorConnectionOwner {
   /** Name of the process. */
   readonly name: string;
-  /** See Crew.readsLocally. */
+  /** See RecipeWorkload.readsLocally. */
   readonly readsLocally: boolean;
   /** Called whenever a response or watch event arrives. */
   woken(): void;
@@ -65,7 +65,7 @@ export class DoorConnection
   readonly #random: Stream;
   readonly #owner: DoorConnectionOwner;
   #member: SimulatedMember | undefined;
-  /** The member that answered the last read. */
+  /** The member that served the last read. */
   #read: Replica | undefined;
 
   constructor(world: World, random: Stream, owner: DoorConnectionOwner) {

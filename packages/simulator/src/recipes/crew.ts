@@ -53,14 +53,17 @@ export interface FaultPace {
   /** Mean milliseconds between faults injected into client processes. */
   readonly faultMs: number;
   readonly pauseMsMax: number;
-  /** The choices for a run's longest one-way delay of a call, in milliseconds. */
+  /** Upper bounds on a call's one-way delay, in milliseconds. Each run picks one. */
   readonly delaysMs: readonly number[];
 }
 
 export interface Crew {
   readonly processes: number;
   readonly program: Program;
-  /** Whether a serializable read takes a member's state as it is. Default: false, for recipes that expect their watch's member. */
+  /**
+   * Whether a serializable read returns a member's local, possibly stale state. Default: false, because some recipes assume that reads and
+   * watches use the same member.
+   */
   readonly readsLocally?: boolean;
   /** Called when a process is paused for `forMs`, which is Infinity for a kill. */
   onFault?(store: Store, forMs: number): void;
@@ -149,7 +152,7 @@ export class Processes implements Guests {
     wake();
     const skew = Math.min(scenario.clockSkew, RIGHT_CLOCK);
     const clock = new ProcessClock(schedule, random.between(1 - skew, 1 + skew), random.between(0, DATE_MS), wake);
-    // The cast is safe: a store uses only the parts of MemberDoor that Connection implements.
+    // The cast is safe: a store uses only the parts of MemberDoor that DoorConnection implements.
     const door = new DoorConnection(this.#world, random, {
       name: `process-${this.#started + 1}`,
       readsLocally: this.#readsLocally,

@@ -144,7 +144,7 @@ export function rateLimit(setting: ProgramEnvironment): Crew {
     program: async (store) => {
       await setting.sleep(store, setting.random() * 500);
       for (const algorithm of ['sliding-window', 'token-bucket'] as const) {
-        // A second period competes for the name's keys, and must not loosen the limit.
+        // A second limit with the same name but another period shares the keys, and must not loosen the first limit.
         if (setting.random() < 0.5) await store.rateLimit('calls', { count: 2 * count, perMs: 200, algorithm });
         const beginMs = setting.nowMs();
         const result = await store.rateLimit('calls', { count, perMs, algorithm });

@@ -7,7 +7,7 @@ import type { World } from '../world/world.js';
 
 /** Milliseconds between checks that the member is still alive. */
 const LOOK_MS = 100;
-/** Probability that the watch moves to another member. The choice is made every LOOK_MS. */
+/** Probability that the watch moves to another member. The choice is made every POLL_INTERVAL_MS. */
 const MOVE_CHANCE = 0.02;
 
 interface Open {

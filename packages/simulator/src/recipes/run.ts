@@ -58,7 +58,7 @@ const ELECTION_MS_MIN = 100;
 const PLAN_CHANCE = 0.5;
 /** Fraction of runs in which clocks may drift more than leases tolerate. */
 const WRONG_CLOCKS_CHANCE = 0.25;
-/** Transactions wait for no lease to expire, so their runs can be shorter. */
+/** Fraction of the usual duration that transaction runs take. They can be shorter, because they wait for no lease to expire. */
 const SHORT_STORM_SHARE = 0.2;
 const SECOND_MS = 1_000;
 
@@ -116,7 +116,7 @@ export async function runCrew(
   return await runWithGuests(options, scenario, (world) => new Processes(world, makeCrew, pace));
 }
 
-/** Runs one simulation, and lets the promise callbacks of its guests run between events. */
+/** Runs one simulation, and lets the promise callbacks of its async workload run between events. */
 export async function runWithGuests(...given: Parameters<typeof runInSteps>): Promise<RunResult> {
   const steps = runInSteps(...given);
   for (;;) {

@@ -1,10 +1,11 @@
 /**
- * The workload for transact(): random reads and writes of a few keys, beside compactions.
+ * The workload for transact(): random reads and writes of a few keys, concurrent with compactions.
  *
- * Each run that writes also puts a receipt, whose revision shows whether and when the run was committed, even if its response was lost.
- * The judge replays the committed runs one by one in that order. Each must read what it read in the cluster, and the last state must be the
- * store's. A read without a guard may be outdated at the commit, but must agree with the run's other reads on one state. That
- * state includes every commit that was acknowledged before the call, although later reads may reach a member that lags or is cut off.
+ * Each run of a transaction's function that writes also puts a receipt key, whose revision shows whether and when the run was committed,
+ * even if its response was lost. The checker replays the committed runs one by one in that order. Each must read what it read in the
+ * cluster, and the last state must be the store's. A read without a guard may be outdated at the commit, but must agree with the run's
+ * other reads on one state. That state includes every commit that was acknowledged before the call, although later reads may reach a member
+ * that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
 import { muteSlips } from '@quorate/api/recipes/transact/slips';
@@ -35,9 +36,9 @@ interface Call {
   readonly isReadOnly: boolean;
   /** The ids of the calls that had returned before this one began. */
   readonly earlier: readonly number[];
-  /** The reads of each run of the function. */
+  /** The values read by each run of the transaction's function. */
   readonly runs: string[];
-  /** The runs whose results the caller has got. There are several if it has repeated the call with `once`. */
+  /** The runs whose results were returned to the caller. There are several if the call was repeated with the `once` option. */
   readonly returned: number[];
 }
 
@@ -58,7 +59,7 @@ export function transact(setting: ProgramEnvironment): Crew {
       for (const step of steps) {
         reads.push(perform(store, tx, step));
         if (step.kind === 'update' || below(3) === 0) await Promise.all(reads);
-        // A read that begins during another has a request of its own.
+        // Sometimes start the next read while one is in flight, so that it goes out as a separate request.
         else if (below(2) === 0) await Promise.race([Promise.all(reads), setting.sleep(store, below(20))]);
       }
       const run = call.runs.push((await Promise.all(reads)).join(SEPARATOR)) - 1;
@@ -73,7 +74,7 @@ export function transact(setting: ProgramEnvironment): Crew {
     processes: 3,
     readsLocally: true,
     program: async (store) => {
-      // Random steps make the slips that transact() warns of.
+      // Silence transact()'s warnings about usage mistakes, which random steps would trigger.
       muteSlips(store);
       await all([callOnce(store), callOnce(store)]);
       if (below(4) === 0) await store.kv.compact((await store.kv.range({ countOnly: true })).revision);
@@ -82,7 +83,7 @@ export function transact(setting: ProgramEnvironment): Crew {
   };
 }
 
-/** Like Promise.all(), but no call outlives the result. */
+/** Like Promise.all(), but waits for all promises to settle before it rejects. */
 async function all(calls: readonly Promise<unknown>[]): Promise<void> {
   await Promise.allSettled(calls);
   await Promise.all(calls);
@@ -105,7 +106,7 @@ function shown(found: KeyValue | undefined): string {
   return found === undefined ? '-' : String(found.value);
 }
 
-/** The new value shows the old one, and stays short. */
+/** Derives a new value that includes the end of the old one, so that its length stays bounded. */
 function updated(old: string, value: string): string {
   return `${old.slice(-16)}+${value}`;
 }

@@ -43,7 +43,7 @@ export interface RunResult {
   readonly events: number;
   readonly crashes: number;
   readonly faults: Readonly<Record<string, number>>;
-  /** How often each situation of client sessions has occurred (checks/applied-once.ts). */
+  /** How often each session event, such as a lost response or an expiry, has occurred (checks/applied-once.ts). */
   readonly sessions: Readonly<Record<string, number>>;
   readonly operations: { readonly ok: number; readonly rejected: number; readonly unknown: number };
   readonly lines: readonly string[];
@@ -376,7 +376,7 @@ class Run {
     });
   }
 
-  /** Runs events until `untilMs`, or until `isEnough` returns true. */
+  /** Runs events until `untilMs`, or until `isDone` returns true. */
   *#until(untilMs: number, isEnough: () => boolean): Steps {
     const { schedule } = this.#world;
     const guests = this.#guests;

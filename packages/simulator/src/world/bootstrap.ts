@@ -1,6 +1,6 @@
 /**
  * Ways to bootstrap a cluster: one member creates it and the others join, or all listed members create it together. Members run the
- * production boot code (boot.ts of @quorate/replica). This file simulates the operators and the status queries between members.
+ * production boot code (boot.ts of @quorate/core). This file simulates the operators and the status queries between members.
  */
 import type { Beginning, BootAnswer, BootOptions, BootstrapList, FoundingMember, PeerView } from '@quorate/core';
 import type { Life } from './life.js';

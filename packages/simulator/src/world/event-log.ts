@@ -33,8 +33,8 @@ export class EventLog {
   }
 
   /**
-   * Records an event and adds it to the run's hash. The callback `tell` formats the log line, and is called only if log lines are kept. The
-   * line is not hashed.
+   * Records an event and adds it to the run's hash. The callback `format` formats the log line, and is called only if log lines are kept.
+   * The line is not hashed.
    */
   record(kind: EventKind, where: string, what: number, tell: () => string): void {
     const nowMs = this.#options.nowMs();

@@ -1,4 +1,4 @@
-/** The state of one member process, from start to exit. Each restart creates a new Life object. */
+/** The state of one member process, from start to exit. Each restart creates a new Incarnation object. */
 
 import type { Driver, Replica } from '@quorate/core';
 import type { MemberId } from '@quorate/raft';
@@ -8,7 +8,7 @@ import type { FrameInbox } from './inbox.js';
 /** A part of a member's process that runs beside its replica: the backup. */
 export interface Companion {
   leaderChanged(leader: MemberId): void;
-  /** Takes a frame that bypasses the replica. */
+  /** Handles a frame that bypasses the replica. */
   receive(from: MemberId, frame: Uint8Array): void;
   beginStop(): void;
   finish(finished: () => void): void;

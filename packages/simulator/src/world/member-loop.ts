@@ -13,7 +13,7 @@ export interface LoopOwner {
    * Runs a callback in the member's process. The callback is deferred while the process is paused, and dropped if the process has ended.
    */
   enter(run: () => void): void;
-  /** Like enter(), but for a timer's callback. */
+  /** Like runInProcess(), but for a timer's callback. */
   wake(run: () => void): void;
   /** Returns a random delay in milliseconds for a callback scheduled with soon(). */
   drawTurnDelayMs(): number;

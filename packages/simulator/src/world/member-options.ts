@@ -28,7 +28,7 @@ export interface Peering extends Pick<ReplicaOptions, 'initialPeers' | 'peerAddr
 
 export function replicaOptions(scenario: Scenario, identity: Identity, peering: Peering): ReplicaOptions {
   const { isIdGiven, ...addresses } = peering;
-  // Only the scenarios of test/runs/swarm/memory-run.ts have a quota.
+  // No storage quota by default: only the scenarios of test/runs/swarm/memory-run.ts set one.
   return {
     quotaBytes: -1,
     checkIntervalMs: CHECK_ELECTIONS * scenario.electionTicks * scenario.tickMs,

@@ -1,10 +1,10 @@
 /**
- * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Life object per start).
+ * One member of the simulated cluster: a name, a disk that survives crashes, and a series of processes (one Incarnation object per start).
  *
  *   down -> starting (identity, bootstrap or join, recovery) -> up -> down (crash, kill, halt) -> ...
  *
- * All input reaches the replica through enter(). That method drops input for a process that has ended, queues input for a paused process,
- * and runs the checks after each step.
+ * All input reaches the replica through runInProcess(). That method drops input for a process that has ended, queues input for a paused
+ * process, and runs the checks after each step.
  *
  * An injected crash can happen in the middle of a call into the replica, and the simulator cannot abort that call. Instead, the simulator
  * drops every later frame, disk operation and response of the process, as if the call had stopped at the crash.
@@ -312,7 +312,7 @@ export class SimulatedMember implements Resident {
     this.#ended(life);
   }
 
-  /** Like enter(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
+  /** Like runInProcess(), but specialised for network frames, which make up most of the input. Avoids allocating a closure per frame. */
   #enterFrame(life: Life, input: NetworkInput, from: MemberId, channel: Channel, frame: Uint8Array): void {
     if (life.isPaused) {
       const kept = frame.slice();

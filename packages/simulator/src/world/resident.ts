@@ -56,8 +56,8 @@ export interface BootstrapStrategy {
   /** Whether this member's id and address come from the initial member list. */
   lists(member: Resident): boolean;
   /**
-   * Decides how a member with an empty data directory starts. In the result, `isAgain` is true if the member is about to create the cluster
-   * for a second time.
+   * Decides how a member with an empty data directory starts. In the result, `isSecondBootstrap` is true if the member is about to create
+   * the cluster for a second time.
    */
   begin(member: Resident): { readonly beginning: Beginning; readonly isAgain?: boolean };
   /** Whether this member may create the cluster instead of joining. Always false if a cluster already exists. */
@@ -67,7 +67,7 @@ export interface BootstrapStrategy {
    * operator then adds the member to the running cluster.
    */
   consult(member: Resident, life: Life, step: Consultation, done: (answer: BootAnswer | 'give up') => void): void;
-  /** Stops the given process from answering the status queries that members send each other while they bootstrap the cluster. */
+  /** Stops the given process from responding to the status queries that members send each other while they bootstrap the cluster. */
   leave(life: Life): void;
 }
 
@@ -85,9 +85,9 @@ export interface Surroundings {
   readonly releases: Releases;
   /** True while faults are being injected. This phase of a run is called the storm. */
   readonly isStorm: boolean;
-  /** Milliseconds by which the dates of all machines have jumped. */
+  /** Milliseconds by which the wall clocks of all machines have jumped. */
   readonly jumpedMs?: number;
-  /** Starts the companion of a process. Undefined in runs without backups. */
+  /** Starts the continuous backup in a member's process. Undefined in runs without backups. */
   readonly accompany: ((process: StartedProcess) => Companion) | undefined;
   isOn(fault: FaultName): boolean;
   drawCrashKind(random: Stream): CrashKind;

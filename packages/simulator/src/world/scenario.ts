@@ -13,7 +13,7 @@
  *   one-way-cut, flap    frames are lost in one direction; frames are lost now and then
  *   slow-network         frames arrive later
  *   late-frames          frames arrive a second time, much later
- *   disk-hang            the disk does not answer
+ *   disk-hang            the disk does not respond
  *   disk-error           the disk fails a sync
  *   disk-full            the disk has no space
  *   wipe, lost-log       a data directory is lost; its log is lost
@@ -25,8 +25,8 @@
  *   readdress            a member restarts under another address
  *   transfer, campaign   leadership is handed over; a member starts an election
  *
- * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/faults/nemesis.ts. For a sequence of faults,
- * write a plan instead: a generator in swarm/faults/plans.ts, with its name in PlanName.
+ * To add a fault, put its name into FaultName and FAULT_NAMES, and its effect into #perform in swarm/faults/nemesis.ts. For a sequence of
+ * faults, write a plan instead: a generator in swarm/faults/plans.ts, with its name in PlanName.
  */
 import type { ReplicaLimits } from '@quorate/core';
 import type { Stream } from './random.js';
@@ -169,6 +169,7 @@ export interface Scenario {
    * - `restored`: the cluster is restored from a backup.
    */
   readonly founding: 'alone' | 'listed' | 'together' | 'restored';
+  /** Duration of fault injection (the "storm") in virtual milliseconds. */
   readonly stormMs: number;
   /** The scripted sequence of faults that the run repeats, in addition to injecting random faults. */
   readonly plan: PlanName | 'none';
@@ -182,9 +183,9 @@ export interface Scenario {
   readonly powerLoss: number;
   /** Probability of a crash at each disk or network operation. */
   readonly crashPointChance: number;
-  /** Probability that a follower gets the sign that its leader's process has ended (swarm/faults/signs.ts). Default: 1. */
+  /** Probability that a follower gets a failure hint that its leader's process has ended (swarm/faults/signs.ts). Default: 1. */
   readonly signChance?: number;
-  /** Probability that a cut link gives that sign falsely. Default: 0. */
+  /** Probability that a cut link causes a false hint that the leader has died. Default: 0. */
   readonly falseSignChance?: number;
 
   readonly tickMs: number;
@@ -192,10 +193,11 @@ export interface Scenario {
   readonly electionTicks: number;
   readonly requestTimeoutTicks: number;
   readonly reads: 'safe' | 'lease';
-  /** True if only the first member has lease reads. */
+  /** True if only the first member serves reads under a leader lease. */
   readonly isLeaseAlone?: boolean;
   /** A member's tick takes between (1 - clockSkew) and (1 + clockSkew) times tickMs. */
   readonly clockSkew: number;
+  /** Maximum delay in milliseconds before a pass of a member's main loop. */
   readonly turnDelayMs: number;
 
   readonly latencyMinMs: number;
@@ -248,17 +250,20 @@ export interface Scenario {
   /** Probability, at each periodic check, that a watcher switches to another member. */
   readonly watchMoves: number;
 
-  /** Share of the clients that number and repeat their writes (swarm/clients/caller.ts). If 0, the default, the next five have no effect. */
+  /**
+   * Fraction of the clients that give their writes request ids and retry them (swarm/clients/caller.ts). If 0, the default, the next five
+   * settings have no effect.
+   */
   readonly numbering?: number;
   /** Probability that a client's connection breaks during an attempt at a write. */
   readonly lostResponses?: number;
-  /** Milliseconds by which the date of a client may be ahead or behind. */
+  /** Milliseconds by which a client's wall clock may be ahead or behind. */
   readonly clientClockErrorMs?: number;
-  /** Mean number of times that the dates of all machines jump ahead, by minutes or hours. */
+  /** Mean number of times that the wall clocks of all machines jump ahead, by minutes or hours. */
   readonly dateJumps?: number;
   /** Mean number of times that authentication is enabled or disabled. Needs a run without leases. */
   readonly authChanges?: number;
-  /** Whether short-lived programs open more sessions than the store has room for. */
+  /** Whether short-lived programs open more sessions than the store can hold. */
   readonly isFlooded?: boolean;
   /** The cluster version at which the plan `rolling-upgrade` starts. Default: 1. */
   readonly upgradeFrom?: number;
@@ -297,11 +302,14 @@ const SHARED_CHANCE = 0.04;
  * directories or the fault plan `torn-write`.
  */
 const RESTORED_CHANCE = 0.04;
-/** Share of runs that are turned into the fault plan `false-signs`. */
+/** Fraction of runs that use the fault plan `false-signs`: false hints that the leader has died. */
 const FALSE_SIGNS_CHANCE = 0.06;
 /** Share of runs in which clients have sessions. */
 const SESSIONS_CHANCE = 0.3;
-/** Shares of the runs with sessions and no plan: those that upgrade to the first version with tickets, and those with a flood, which is slow. */
+/**
+ * Probabilities for runs with sessions and no fault plan: of an upgrade to the first version with request ids, and of a session flood,
+ * which is slow to simulate.
+ */
 const TICKETS_UPGRADE_CHANCE = 0.3;
 const FLOOD_CHANCE = 0.15;
 
@@ -332,7 +340,7 @@ export function drawScenario(random: Stream): Scenario {
   return random.chance(FALSE_SIGNS_CHANCE) ? withFalseSigns(random) : { ...scenario, ...signs };
 }
 
-/** Gives a share of the scenarios clients with sessions. The model of the store cannot follow a restored cluster. */
+/** Enables client sessions in a random fraction of the scenarios. Skips restored clusters, which the reference model does not support. */
 export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario {
   if (!random.chance(SESSIONS_CHANCE) || drawn.founding === 'restored' || drawn.plan === 'torn-write') return drawn;
   const isUpgraded = drawn.plan === 'none' ? random.chance(TICKETS_UPGRADE_CHANCE) : drawn.plan === 'rolling-upgrade';
@@ -350,7 +358,7 @@ export function withSessionsByChance(random: Stream, drawn: Scenario): Scenario 
   return { ...scenario, ...NO_STORE_WORK, ...large, limits: {}, dateJumps: 0, authChanges: 0, isFlooded: true };
 }
 
-/** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term stays. */
+/** Sets up the plan `false-signs`. Nothing else may disturb the leader, because the plan checks that the term does not change. */
 function withFalseSigns(random: Stream): Scenario {
   const planned = withPlan(random, drawChanceScenario(random), 'false-signs');
   const reads = random.pick(['safe', 'safe', 'lease'] as const);

@@ -46,7 +46,7 @@ export class Start {
     this.#owner = owner;
   }
 
-  /** Starts the boot sequence. Must be called inside member.enter(). */
+  /** Starts the boot sequence. Must be called inside member.runInProcess(). */
   begin(beginning: Beginning): void {
     const { scenario, releases } = this.#world;
     const { member, seams, isForced, booted } = this.#owner;

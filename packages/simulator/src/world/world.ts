@@ -55,7 +55,7 @@ export class World implements Surroundings {
   readonly members: SimulatedMember[] = [];
   readonly founding: BootstrapStrategy;
   readonly releases: Releases;
-  /** Random choices about the signs that a process is gone. */
+  /** The random stream for failure hints (swarm/faults/signs.ts). */
   readonly signs: Stream;
   readonly #arena: Arena = new Arena();
   readonly #latency: Stream;

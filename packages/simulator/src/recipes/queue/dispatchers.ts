@@ -1,6 +1,6 @@
 /**
- * The dispatchers that workers share. Each runs in a *host*: a process that stands in for a member, and that freezes or restarts now and
- * then. A killed worker's stream stays open, as it does when a machine loses power.
+ * Simulates the job dispatchers that queue workers share. Each runs in a host process, which stands in for a member and sometimes pauses or
+ * restarts. A killed worker's stream stays open, as it does when a machine loses power.
  */
 import { Store } from '@quorate/api';
 import { onAbort } from '@quorate/api/common/signals';
@@ -39,14 +39,14 @@ export class SimulatedDispatchers {
     this.#disturb(setting.spawn()).catch(setting.fail);
   }
 
-  /** Makes the workers of a process use these dispatchers, or by chance leaves them their own. */
+  /** Connects a process's workers to the shared dispatchers. Some processes, chosen at random, keep their local dispatcher. */
   serve(client: Store): void {
     if (this.#setting.random() < this.#ownChance) return;
     const dispatch = (worker: Applicant, signal: AbortSignal): Promise<void> => this.#stream(client, worker, signal);
     Object.assign(Store.backendOf(client), { dispatch });
   }
 
-  /** The two sides learn of the stream's end at different times, so a worker may be back before its host has seen it leave. */
+  /** The two sides learn of the stream's end at different times, so a worker may reconnect before its host has seen it leave. */
   #stream(client: Store, worker: Applicant, signal: AbortSignal): Promise<void> {
     const { store: host, streams } = this.#setting.pick(this.#hosts);
     const [stream, served] = [new AbortController(), new AbortController()];

@@ -1,25 +1,25 @@
 /**
- * Judges a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have ended. The rules:
+ * Checks a queue's fairness (docs/guide/queue-order.md) by the revisions that the cluster commits, once the faults have ended. The rules:
  *
- *   turn       a ready job waits for one turn of each other group, the ungrouped jobs that were ready before it, and the slack [J8]
+ *   turn       a ready job waits for one job of each other group, the ungrouped jobs that were ready before it, and SLACK_PER_SLOT [J8]
  *   free slot  no slot stays free for long while a job may run [J9]
  */
 import type { KeyValue, StoreEvent } from '@quorate/store';
 import { require } from '../../checks/violation.js';
 import { type Account, KEYS, type Ledger, type LedgerOptions } from './ledger.js';
 
-/** Number of jobs for each slot that may overtake a ready job, because they were on offer. */
+/** Number of jobs per worker slot that may overtake a ready job, because they had already been offered to workers. */
 const SLACK_PER_SLOT = 6;
-/** Milliseconds for a job's turn, offer and claim, of which a few responses may be lost. */
+/** Milliseconds allowed for a job to be selected, offered to a worker and claimed, including a few lost responses. */
 const UNDER_WAY_MS = 1_000;
 const FREE_MS_MAX = 5_000;
 
 interface Wait {
   readonly revision: number;
   readonly sinceMs: number;
-  /** The groups that have had a turn during the wait. */
+  /** The groups that have started a job during the wait. */
   readonly served: Set<string>;
-  /** The ids of the jobs that have started out of turn. */
+  /** The ids of the jobs that have unfairly started before the waiting job. */
   readonly overtakers: string[];
 }
 
@@ -37,7 +37,7 @@ export class Fairness {
     this.#options = options;
   }
 
-  /** Call this after the ledger has seen the events. */
+  /** Call this after JobLedger.observe() has processed the same events. */
   see(events: readonly StoreEvent[]): void {
     const claims = KEYS.of('claims', '');
     if (!events.some(({ keyValue }) => keyValue.key.startsWith(KEYS.prefix))) return;
@@ -60,7 +60,7 @@ export class Fairness {
     const isWasted =
       nowMs() >= this.calmMs &&
       ready.length > 0 &&
-      // A process keeps its slots free for a job that runs alone.
+      // A job that has crashed may have to run alone, and a process then rightly keeps its other slots free.
       !this.#ledger.queued.some((job) => this.#hasCrashed(job)) &&
       this.#below(KEYS.permits).length < (rateLimit?.count ?? Number.POSITIVE_INFINITY) &&
       this.#below(KEYS.of('claims', '')).length < this.#slots;
@@ -94,7 +94,10 @@ export class Fairness {
     );
   }
 
-  /** Each claim puts one of the marks, and a recorded result deletes both. */
+  /**
+   * Each claim writes one of the job's two attempt markers, and a recorded result deletes both. A surplus of marker writes thus means a
+   * crash.
+   */
   #hasCrashed({ id }: Account): boolean {
     const versionOf = (key: string): number => this.#keys.get(key)?.version ?? 0;
     return versionOf(KEYS.mark('alone', id)) + versionOf(KEYS.mark('shared', id)) > versionOf(KEYS.of('claims', id));

@@ -22,9 +22,12 @@ const JOBS_MAX = 30;
 const TTL_MS = 3_000;
 /** Mean milliseconds between two deploys. */
 const DEPLOY_MS = 700;
-/** Milliseconds without faults in which some job must end. A dispatcher's periodic scan of the groups comes later, and so hides nothing. */
+/**
+ * Once faults have stopped, some job must end within this many milliseconds. The dispatcher's periodic scan of the groups takes longer, so
+ * it cannot mask a stuck job.
+ */
 const STUCK_MS = 30_000;
-/** Milliseconds after the last fault until frozen workers have woken up, and the leases of dead ones have ended. */
+/** Milliseconds after the last fault until paused workers have resumed, and the leases of dead ones have ended. */
 const SETTLING_MS = 8_000;
 
 export function queue(setting: ProgramEnvironment): Crew {
@@ -46,7 +49,7 @@ class Fleet implements Crew {
   readonly #stops = new Map<string, () => void>();
   #jobs = 0;
   #producers: number;
-  /** Whether tenants are at work, so that jobs take their time and keep their vices after the faults. */
+  /** Whether the tenant workload (tenants.ts) is active. Jobs then keep their duration and misbehaviour after faults stop. */
   #hasTenants: boolean;
   #isDone = false;
 
@@ -78,7 +81,7 @@ class Fleet implements Crew {
     this.#troubles.get(processName)?.add(forMs);
   }
 
-  /** Works until the process is deployed, or all jobs have ended. */
+  /** Runs a worker until a deploy stops its process, or all jobs have ended. */
   async program(store: Store): Promise<void> {
     if (this.#isDone) return;
     const { pick, sleep, fail } = this.#setting;
@@ -99,7 +102,10 @@ class Fleet implements Crew {
     troubles.closed();
   }
 
-  /** Deploys workers during the faults. No worker is replaced afterwards, because a new one could free a job that is stuck. */
+  /**
+   * Restarts workers, as a deploy does, during fault injection. No worker is replaced afterwards, because a new one could free a job that
+   * is stuck.
+   */
   async #operate(store: Store): Promise<void> {
     const [setting, ledger] = [this.#setting, this.#ledger];
     while (!setting.isOver) {
@@ -174,7 +180,7 @@ class Fleet implements Crew {
       hasEffect: random() < 0.4,
     };
     this.#jobs += 1;
-    // The first letter keeps the order of the ids apart from that of the jobs.
+    // A random first letter makes the ids sort differently from the order in which the jobs were added.
     const id = `${pick(['x', 'y', 'z'])}${this.#jobs}`;
     return { value, id, priority: pick([-1, 0, 0, 1]), delayMs: pick([0, 0, 0, 1_000]), ...(group && { group }) };
   }

@@ -1,13 +1,13 @@
 /**
- * Judges a queue by the revisions that the cluster commits, and by what the handlers have done. The rules, by name:
+ * Checks a queue by the revisions that the cluster commits, and by what the handlers have done. The rules, by name:
  *
  *   job lost        a job leaves the queue only after its handler has returned, or after its last attempt [J1]
- *   job stuck       every job ends once the faults have stopped, and leaves no mark behind [J2]
+ *   job stuck       every job ends once the faults have stopped, and leaves no marker key behind [J2]
  *   one claim       only a queued job without a claim or a delay is claimed [J3]
  *   one completion  a job is added once, and its completion commits once: with its deletion, for its latest claim [J4]
  *   group           only the oldest job of a group is claimed [J5]
  *   rate limit      no period has more claims than the limit allows [J6]
- *   attempt         an attempt counts only if its handler has failed, or its process was in trouble (troubles.ts) [J7]
+ *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (troubles.ts) [J7]
  */
 import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/recipes/queue/keys';
 import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/store';
@@ -34,7 +34,7 @@ export interface Account {
   claim?: { readonly revision: number; readonly process: string; readonly atMs: number };
   /** The revisions of the claims that may count as attempts. */
   readonly spent: Set<number>;
-  /** The revisions of the claims whose handlers have returned, each with whether it has used its completion. */
+  /** Maps the revision of each claim whose handler has returned to whether the handler added a write to the job's completion. */
   readonly returned: Map<number, boolean>;
 }
 
@@ -46,7 +46,7 @@ export class Ledger {
   readonly #accounts = new Map<string, Account>();
   /** The revision at which each present key was last written. */
   readonly #written = new Map<string, number>();
-  /** The key time of each claim, in milliseconds. */
+  /** The time of each job claim in milliseconds, on the clock by which keys expire. */
   readonly #starts: number[] = [];
 
   constructor(options: LedgerOptions) {
@@ -133,7 +133,7 @@ export class Ledger {
     require(hasEffect === isWritten(EFFECTS + id), 'one completion', () => `job ${id} is done without its completion`);
   }
 
-  /** A claim that leaves its mark behind counts as a crash. */
+  /** Handles the end of a worker's claim on a job. If the claim's attempt marker remains, the queue counts a crash. */
   #released(id: string): void {
     const { claim, spent } = this.accountOf(id);
     const marks = [KEYS.mark('alone', id), KEYS.mark('shared', id)];

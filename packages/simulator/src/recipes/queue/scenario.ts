@@ -1,4 +1,4 @@
-/** The cluster, the pace and the pages of a queue's run. */
+/** Cluster settings, fault timing and backlog page size for simulations of the queue recipe. */
 import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
 import { SeededRandom, type Stream } from '../../world/random.js';
 import type { Scenario } from '../../world/scenario.js';
@@ -8,7 +8,10 @@ const MiB = 1024 * 1024;
 
 export const FLEET_PACE: FaultPace = { faultMs: 700, pauseMsMax: 5_000, delaysMs: [0, 5, 40] };
 
-/** Returns a cluster that changes its leader often, beside the drawn faults. It is cheap to simulate, so that the workers get the CPU. */
+/**
+ * Returns a scenario with frequent leader changes on top of the random faults. Its cluster is cheap to simulate, so that the workers get
+ * the CPU.
+ */
 export function forFleet(random: Stream, drawn: Scenario): Scenario {
   return {
     ...drawn,
@@ -38,7 +41,7 @@ export function forFleet(random: Stream, drawn: Scenario): Scenario {
   };
 }
 
-/** Gives half of the seeds pages so short that a few jobs make a long queue. */
+/** Shrinks the backlog's page size for half of the seeds, so that a few jobs already span several pages. */
 export async function withPagesOf<Result>(seed: number, run: () => Promise<Result>): Promise<Result> {
   const { pageJobs } = Backlog;
   Backlog.pageJobs = new SeededRandom(seed).stream('pages').pick([4, 8, pageJobs, pageJobs]);

@@ -1,4 +1,4 @@
-/** The jobs of tenants who misbehave, and of the quiet ones whom they must not hold up. */
+/** Jobs for the fairness check: those of misbehaving tenants, and those of well-behaved tenants, which must not be delayed. */
 import type { NewJob } from '@quorate/api';
 
 /** A job's value, which says how its handler behaves. */
@@ -7,6 +7,7 @@ export interface Task {
   readonly onAbort: 'throws the abort' | 'throws its own error' | 'goes on';
   readonly failureChance: number;
   readonly hasEffect: boolean;
+  /** How the handler misbehaves, if at all. */
   readonly vice?: 'postpones' | 'crashes its worker';
 }
 
@@ -21,14 +22,17 @@ function jobsOf(tenant: string, length: number, task: Partial<Task>, group?: str
 }
 
 export const CRASHING: readonly NewJob<Task>[] = jobsOf('crashes', 1, { vice: 'crashes its worker' }, 'crashes');
-/** The postponed jobs alone could fill every slot. */
+/** The jobs of misbehaving tenants. The self-postponing ones alone could fill every worker slot. */
 export const NOISY: readonly NewJob<Task>[] = [
   ...jobsOf('postpones', 5, { vice: 'postpones' }),
   ...jobsOf('fails', 3, { failureChance: 1 }, 'fails'),
   ...jobsOf('backlog', 30, {}, 'backlog'),
 ];
 export const QUIET: readonly NewJob<Task>[] = [...jobsOf('quiet', 2, {}, 'quiet'), ...jobsOf('ungrouped', 1, {})];
-/** The worker of the long job gets one of the short ones as its spare, and the other worker runs out of jobs. */
+/**
+ * One long job and several short ones. The long job's worker is also offered a short one in advance, while the other worker runs out of
+ * jobs.
+ */
 export const UNEVEN: readonly NewJob<Task>[] = [
   ...jobsOf('long', 1, { workMs: 8_000 }),
   ...jobsOf('short', 4, { workMs: 300 }),

@@ -1,14 +1,14 @@
 /**
- * Records the troubles of one worker's process that justify a crash in a job's record. The store cannot tell a dead worker from one that is
- * frozen or cut off. A deploy is no such trouble, and neither is a single failed call that the worker has time to repeat.
+ * Records the disruptions of a worker process that the queue may rightly count as a crash. The store cannot distinguish a dead worker from
+ * one that is paused or cut off. A deploy is not a disruption, and neither is a single failed call that the worker has time to retry.
  */
 import { Store, StoreError } from '@quorate/api';
 import { onAbort } from '@quorate/api/common/signals';
 import type { ProgramEnvironment } from '../crew.js';
 
-/** Milliseconds from which a call counts as a trouble. */
+/** A call that takes more milliseconds than this counts as a disruption. */
 const SLOW_MS = 500;
-/** Milliseconds within which a worker repeats a call after its first failure. */
+/** Milliseconds within which a worker retries a call after its first failure. */
 const REPEAT_MS = 100;
 
 export class Troubles {
@@ -16,7 +16,7 @@ export class Troubles {
   readonly #pending = new Set<{ readonly begunMs: number }>();
   /** The times at which calls have failed. */
   readonly #failures: number[] = [];
-  /** Time at which the last trouble ends. */
+  /** Time at which the last disruption ends. */
   #untilMs = Number.NEGATIVE_INFINITY;
 
   constructor(setting: ProgramEnvironment, store: Store) {
@@ -36,7 +36,7 @@ export class Troubles {
     });
   }
 
-  /** Records a trouble that begins now. */
+  /** Records a disruption that begins now. */
   add(forMs = 0): void {
     this.#untilMs = Math.max(this.#untilMs, this.#setting.nowMs() + forMs);
   }
@@ -64,7 +64,7 @@ export class Troubles {
         return await call(...given);
       } catch (error) {
         this.#failures.push(nowMs());
-        // A claim that a lost member has passed on may commit after the worker's last look at its claims.
+        // A member may have forwarded a job claim before it failed. That claim may commit after the worker last checked its claims.
         if (error instanceof StoreError && error.code === 'outcome-unknown') this.add();
         throw error;
       } finally {

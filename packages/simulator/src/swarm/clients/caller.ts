@@ -1,7 +1,7 @@
 /**
- * Carries the writes of one client process to the members, in runs with sessions. The client's own code (retries.ts and Numbering)
- * decides whether and with which ticket a write is sent again, and what its caller is told. This file only plays the network and the server
- * around that code: it loses responses, leaves silent members, refuses attempts, and gives each failure its gRPC status.
+ * Sends the writes of one client process to the members, in runs with sessions. The real client's retry code (retries.ts) decides whether
+ * and with which request id a write is resent, and what its caller gets. This file only simulates the network and the server: it loses
+ * responses, disconnects from unresponsive members, refuses attempts, and gives each failure its gRPC status.
  */
 import {
   type CallFailure,
@@ -27,9 +27,9 @@ import type { World } from '../../world/world.js';
 
 /** Maximum one-way latency between client and member, in milliseconds. */
 const CALL_MS_MAX = 2;
-/** Probability that a member refuses a repetition for a reason of its own, such as a quota. */
+/** Probability that a member refuses a retry for an unrelated reason, such as a quota. */
 const REFUSAL_CHANCE = 0.05;
-/** Probability that a lost attempt is still on its way, rather than delivered. */
+/** Probability that a request whose connection broke is delayed, rather than delivered now. */
 const DELAY_CHANCE = 0.3;
 const SESSION_ID_BOUND = 2 ** 52;
 const AUTH_REFUSALS: ReadonlySet<string> = new Set(['user-empty', 'auth-old', 'permission-denied']);
@@ -58,7 +58,7 @@ export interface RetryingCallerOptions {
   readonly name: string;
   /** False for a client of etcd, which sends each write once. */
   readonly isNumbered: boolean;
-  /** Receives the attempts with a ticket that the client has given up on. They may arrive at any later time. */
+  /** Called for each abandoned attempt that has a request id. Such a command may still arrive at any later time. */
   readonly strayed: (command: Command) => void;
 }
 
@@ -90,7 +90,7 @@ export class RetryingCaller {
     this.#numbering = isNumbered ? new Numbering(clock, () => random.integer(SESSION_ID_BOUND)) : undefined;
   }
 
-  /** Like send(), for a client that keeps no Question of its own. */
+  /** Like send(), for a client that keeps no RecordedRequest of its own. */
   ask(member: SimulatedMember, client: number, operation: Command['operation'], done: Done): () => void {
     const { schedule } = this.#world;
     const question: Question = {
@@ -194,7 +194,7 @@ export class RetryingCaller {
     call.attempt += 1;
     const decision = decide(failure, call);
     const isUnknown = outcomeOf(decision.failure, false) === 'unknown';
-    // A client of etcd repeats no write at all.
+    // An etcd client never retries a write.
     const verdict = write === undefined ? (isUnknown ? 'unknown' : 'fail') : decision.verdict;
     log.record('client', `c${question.client}`, verdict.length, () => {
       return `attempt ${call.attempt} at a ${question.operation.kind} via ${member.name}: ${setback.kind}, ${verdict}`;
@@ -219,7 +219,7 @@ export class RetryingCaller {
   }
 }
 
-/** Hands a command to a member. As a server does, the member names the author only if it knows that authentication is enabled. */
+/** Hands a command to a member. As a server does, the member attaches the user only if it knows that authentication is enabled. */
 export function deliver({ platform }: World, member: SimulatedMember, command: Command, done: Done): void {
   const auth = member.replica?.state.store.auth;
   const author = auth?.isEnabled === true ? { user: ROOT, revision: auth.revision } : undefined;
@@ -234,7 +234,7 @@ function etcdError(name: EtcdErrorName): CallFailure {
   return answered(ETCD_ERRORS[name].grpcCode, ETCD_ERRORS[name].text);
 }
 
-/** Returns the gRPC status for a member's result, or undefined for a response that is the write's result. */
+/** Returns the gRPC status for a member's result, or undefined if the result is the write's regular response. */
 function failureOf(result: Result<Response>, store: Store): CallFailure | undefined {
   if (!result.ok) {
     if (result.outcome === 'unknown')

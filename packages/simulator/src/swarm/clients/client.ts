@@ -48,7 +48,7 @@ export class SimulatedClient {
   readonly #limit: TimeLimit;
   /** Undefined in runs without sessions. */
   readonly #caller: RetryingCaller | undefined;
-  /** Makes the caller give up the current write. */
+  /** Stops the retries of the current write. */
   #abandon: (() => void) | undefined;
   /** Highest revision seen in a response. */
   #revision = 0;
@@ -66,7 +66,7 @@ export class SimulatedClient {
   served = 0;
   isIdle = true;
 
-  /** If given, `home` pins the client to one member and sets its request timeout. */
+  /** If given, `pinned` pins the client to one member and sets its request timeout. */
   constructor(
     world: World,
     number: number,

@@ -76,7 +76,7 @@ export class Lister {
       return;
     }
     walk.release();
-    // A run that flips bits on purpose may flip one between two slices.
+    // A run that corrupts memory on purpose may flip a bit between two batches.
     if (this.#world.rules.mayDiffer) return;
     require(found.join('\n') === expected.join('\n'), 'past read', () =>
       `${member.name} listed in slices:\n${found.join('\n')}\nand in one turn:\n${expected.join('\n')}`);

@@ -14,7 +14,7 @@ export class Looker {
   readonly #past: PastReads;
   readonly #random: Stream;
   #member: SimulatedMember | undefined;
-  /** #life is the member process that served the last read. #revision is the store revision that this process had at the time. */
+  /** #incarnation is the member process that served the last read. #revision is the store revision that this process had at the time. */
   #life: Life | undefined;
   #revision = 0;
 

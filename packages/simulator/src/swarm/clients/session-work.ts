@@ -1,6 +1,6 @@
 /**
- * Gives the clients of a run with sessions their callers, and causes what endangers a session: late duplicates, jumps of the date, changes
- * of authentication, and a flood of sessions with large results.
+ * Creates the RetryingCallers of a run with sessions, and stresses write deduplication with late duplicates, wall-clock jumps, changes of
+ * authentication, and a flood of sessions with large results.
  */
 import { type AuthChange, type Command, encodeCommand, putOf, ROOT, rangeOf, SYSTEM } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
@@ -9,11 +9,11 @@ import type { Stream } from '../../world/random.js';
 import type { World } from '../../world/world.js';
 import { deliver, RetryingCaller } from './caller.js';
 
-/** Milliseconds of a jump: most exceed the life of a session. */
+/** Sizes of wall-clock jumps in milliseconds. Most exceed a session's lifetime. */
 const JUMPS_MS: readonly number[] = [240_000, 660_000, 660_000, 7_200_000];
-/** A late duplicate is often one of this many latest attempts, whose results the store may still have. */
+/** Half of the late duplicates are picked from this many most recent abandoned attempts, whose results the store may still have. */
 const RECENT = 4;
-/** The flood's writes have results of about 50 KB each, and together exceed the room for sessions. */
+/** A burst of short-lived sessions. Each write's result is about 50 KB, and together they exceed the store's capacity for sessions. */
 const FLOOD = { writers: 40, writesEach: 7, valueBytes: 1_000, reads: 50, firstClient: 200 } as const;
 const ROOT_CHANGES: readonly AuthChange[] = [
   { change: 'add-user', user: ROOT, passwordHash: 'x' },
@@ -27,7 +27,7 @@ export class SessionWork {
   readonly #strays: Command[] = [];
   /** Several clients share a process, so that a session has several writes in flight. */
   readonly #processes: readonly RetryingCaller[];
-  /** The caller of the clients that have no numbers. */
+  /** The caller shared by the clients that send no request ids. */
   readonly plain: RetryingCaller;
 
   constructor(world: World, once: AppliedOnce) {
@@ -42,7 +42,7 @@ export class SessionWork {
     return new RetryingCaller(this.#world, { name, isNumbered, strayed: (command) => this.#strays.push(command) });
   }
 
-  /** Returns the caller for another client. */
+  /** Picks a random RetryingCaller for a new client. */
   draw(): RetryingCaller {
     return this.#random.chance(this.#world.scenario.numbering ?? 0) ? this.#random.pick(this.#processes) : this.plain;
   }
@@ -55,7 +55,7 @@ export class SessionWork {
     if (isFlooded === true) for (let i = 0; i < FLOOD.writers; i += 1) this.#flood(FLOOD.firstClient + i, 0);
   }
 
-  /** Counts the run's upgrade if clients have met the cluster both before and after it. */
+  /** Counts an upgrade to the first version with request ids, if clients used the cluster both before and after it. */
   end(): void {
     const { counts } = this.#once;
     const isUpgraded = this.#world.scenario.upgradeFrom === SINCE.sessions - 1;
@@ -63,7 +63,7 @@ export class SessionWork {
       this.#once.count('upgrades to tickets');
   }
 
-  /** Repeats `act` during the storm, `meanMs` apart on average. */
+  /** Repeats `act` during fault injection, `meanMs` apart on average. */
   #every(meanMs: number, act: () => void): void {
     this.#world.schedule.after(this.#random.between(0, 2 * meanMs), () => {
       if (!this.#world.isStorm) return;

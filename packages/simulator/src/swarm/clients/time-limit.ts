@@ -16,7 +16,7 @@ export class TimeLimit {
     this.#limitMs = limitMs;
   }
 
-  /** Starts the timeout. The callback runs when the timeout expires, unless over() cancels it first. */
+  /** Starts the timeout. The callback runs when the timeout expires, unless cancel() cancels it first. */
   begin(late: () => void): void {
     this.#late = late;
     this.#dueMs = this.#schedule.nowMs + this.#limitMs;

@@ -26,7 +26,7 @@ export class Cuts {
     if (this.#world.signs.chance(this.#world.scenario.falseSignChance ?? 0)) this.#reject(links);
   }
 
-  /** Makes the cut links refuse connections, so that followers take their leader for dead. */
+  /** Makes the cut links refuse connections, so that followers suspect that their leader is dead. */
   #reject(links: readonly CutLink[]): void {
     const { leader, members } = this.#world;
     if (leader === undefined) return;

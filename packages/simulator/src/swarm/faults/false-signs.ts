@@ -1,4 +1,4 @@
-/** Fault plan: false signs of a dead leader, at one follower after the other, or at all of them at once. */
+/** Fault plan: followers get false hints that their leader has died, one after the other or all at once. */
 import { require } from '../../checks/violation.js';
 import type { Scenario } from '../../world/scenario.js';
 import { linksBetween } from './cuts.js';
@@ -20,13 +20,13 @@ export function* falseSigns(stage: Stage): FaultPlan {
   yield* random.chance(0.5) && isQuiet(world.scenario) ? badLinks(stage, scene) : firewall(stage, scene);
 }
 
-/** Whether nothing else can end a term. That may not hold for a scenario that was changed with `--set`. */
+/** Whether the scenario has no other fault that could cause an election. Overrides given with `--set` may add one. */
 export function isQuiet({ faults, dropChance, clockSkew, latencyMaxMs, heartbeatTicks, tickMs }: Scenario): boolean {
   const isLinkGood = dropChance === 0 && latencyMaxMs <= (heartbeatTicks * tickMs) / 4;
   return isLinkGood && clockSkew === 0 && Object.keys(faults).length === 0;
 }
 
-/** The rule `one bad link`: a follower that alone is refused by the leader raises no term. */
+/** Checks the rule `one bad link`: if the leader refuses the connections of just one follower, the term must not change. */
 function* badLinks(stage: Stage, { leader, others, term }: Scene): FaultPlan {
   for (const follower of others) {
     const links = linksBetween([leader], [follower]);
@@ -43,7 +43,7 @@ function* badLinks(stage: Stage, { leader, others, term }: Scene): FaultPlan {
   }
 }
 
-/** All followers are refused, while the leader runs on and is asked for reads. */
+/** Refuses all followers' connections to the leader, which keeps running and receives reads. */
 function* firewall(stage: Stage, { leader, others, term }: Scene): FaultPlan {
   stage.cut(linksBetween([leader], others));
   for (const follower of others) giveSigns(stage.world, follower, leader.memberId, () => !stage.isSucceeded(term));

@@ -57,7 +57,7 @@ export class Nemesis {
     this.#membership.finishChanges();
   }
 
-  /** Ends the faults of these members and of the links between them. All other faults last for good. */
+  /** Ends the faults of these members and of the links between them. All other faults become permanent. */
   healOnly(members: readonly SimulatedMember[]): void {
     this.#healed = members;
     this.#ends.clear();

@@ -29,10 +29,10 @@ export function* oneWayRemoval(stage: Stage): FaultPlan {
   const { leader, others, term } = scene;
   const removed = random.pick(others);
   if (!membership.mayLose(removed)) return;
-  // The leader keeps a bare majority, so that it stays in office and can commit the removal.
+  // The leader keeps a bare majority, so that it stays leader and can commit the removal.
   const cutOff = others.slice(0, Math.floor(others.length / 2));
   stage.cut(cutOff.map((member) => (random.chance(0.8) ? linkOf(leader, member) : linkOf(member, leader))));
-  // Acknowledgements from before the cut arrive, and members that hear no leader begin to ask for votes.
+  // Wait until acknowledgements sent before the cut have arrived, and the cut-off members have begun to request votes.
   yield* stage.sleep(random.between(1, 3) * stage.electionMs);
   membership.remove(removed);
   const isRemoved = yield* stage.until(() => leader.replica?.state.directory.isRemoved(removed.memberId) === true, 3);

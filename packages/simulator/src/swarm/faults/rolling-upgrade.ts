@@ -23,8 +23,8 @@ export function* rollingUpgrade(stage: Stage): FaultPlan {
   const member = random.pick(isBack ? upgraded : former);
   const release = releases.of(member) + (isBack ? -1 : 1);
   const { highest: known } = releases.versionsOf(former[0] ?? leader);
-  // The leader must reject a command unless every member supports the command's version. It holds the command while a member is away,
-  // and rightly takes it if the last old member comes back upgraded.
+  // The leader must reject a command unless every member supports the command's version. It holds the command while a member is down, and
+  // rightly accepts it if the last old member comes back upgraded.
   if (isBack || former.length > 1 || release > NEWEST_RELEASE) {
     leader.execute(Uint8Array.of(known + 1, 0), (result) =>
       require(!result.ok, 'upgrade', () => `${leader.name} takes a command of version ${known + 1}`),

@@ -1,14 +1,14 @@
 /**
- * Signs that a peer's process is gone, as the real network gives them after a refused redial. True signs follow the end of a process.
- * False ones come from a firewall that rejects connections.
+ * Simulates failure hints: the transport's reports, after a refused reconnect, that a peer's process is probably dead. True hints follow
+ * the end of a process. False ones come from a firewall that rejects connections.
  */
 import type { SimulatedMember } from '../../world/member.js';
 import type { World } from '../../world/world.js';
 
-/** Number of refused redials that give a sign, each after twice the wait of the one before. */
+/** Number of refused reconnects that each produce a failure hint. The delay doubles each time. */
 const REDIALS = 4;
 
-/** Tells `member` that `peer` is gone, a round trip from now and at each redial, while `isRefused` holds. */
+/** Hints to `member` that `peer` is dead, a round trip from now and at each reconnect, while `isRefused` returns true. */
 export function giveSigns(world: World, member: SimulatedMember, peer: number, isRefused: () => boolean): void {
   const { latencyMinMs, latencyMaxMs, tickMs } = world.scenario;
   const redial = (waitMs: number, left: number): void => {
@@ -23,7 +23,9 @@ export function giveSigns(world: World, member: SimulatedMember, peer: number, i
   redial(0, REDIALS);
 }
 
-/** Gives the followers of a leader whose process has ended their signs. Some get none, as after a power cut or with an earlier release. */
+/**
+ * Sends failure hints to the followers of a leader whose process has ended. Some get none, as after a power cut or with an earlier release.
+ */
 export function signalEnd(world: World, ended: SimulatedMember, id: number): void {
   for (const member of world.members) {
     if (id === 0 || member.replica?.raft.leader !== id || !world.signs.chance(world.scenario.signChance ?? 1)) continue;

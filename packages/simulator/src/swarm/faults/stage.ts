@@ -129,7 +129,7 @@ export class Stage {
     member.inbox?.release();
   }
 
-  /** Kills the member and keeps it from restarting until letUp() is called. */
+  /** Kills the member and keeps it from restarting until allowRestart() is called. */
   keepDown(member: SimulatedMember): void {
     member.keepDown(true);
     this.undoLater(() => this.letUp(member));
@@ -151,7 +151,7 @@ export class Stage {
     this.undoLater(() => member.resume());
   }
 
-  /** Restricts clients to read requests until loud() is called. */
+  /** Restricts clients to read requests until resumeWrites() is called. */
   quiet(): void {
     this.world.isQuiet = true;
     this.undoLater(() => this.loud());

@@ -1,5 +1,5 @@
 /**
- * Gives links a bandwidth. The channels of a link take turns packet by packet, as TCP connections share a line, so a heartbeat overtakes a
+ * Limits the bandwidth of links. A link's channels send packets round-robin, as TCP connections share a wire, so a heartbeat overtakes a
  * large frame on another channel.
  */
 import type { Channel } from '@quorate/io';
@@ -20,7 +20,7 @@ interface Link {
 }
 
 export class NarrowLinks {
-  /** Bytes that members have handed to the narrow links, including those that still wait. */
+  /** Total bytes sent over throttled links, including those still queued. */
   bytes = 0;
   readonly #schedule: EventQueue;
   readonly #links = new Map<string, Link>();

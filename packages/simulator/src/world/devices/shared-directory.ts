@@ -39,7 +39,7 @@ export class SharedDirectory {
     this.#renewMs = diskLatencyMinMs;
   }
 
-  /** Claims the directory unconditionally. Used after a restart on the same machine or after a successful takeover. */
+  /** Locks the directory unconditionally. Used after a restart on the same machine or after a successful takeover. */
   claim({ loop, enter, lost }: DirectoryUser): Ownership {
     this.#claimed += 1;
     const claim = `${this.#claimed}`;
@@ -69,7 +69,7 @@ export class SharedDirectory {
   }
 }
 
-/** Tracks in memory which processes claim to own the directory. Each claim has a renewal counter that serves as a heartbeat. */
+/** The directory's lock files, in memory. Each has a renewal counter that serves as a heartbeat. */
 class DirectoryClaims implements ForeignClaims {
   readonly #renewals = new Map<string, number>();
   readonly #taken = new Map<string, number>();

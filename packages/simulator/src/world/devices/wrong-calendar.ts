@@ -1,16 +1,16 @@
 /**
- * A member's date. One member of a cluster is ahead and one is behind, each by an amount that changes now and then. No key may expire
- * early because of that (date-marks.ts in @quorate/replica).
+ * A member's faulty wall clock. One member of a cluster is ahead and one is behind, each by an amount that changes now and then. No key may
+ * expire early because of that (date-marks.ts in @quorate/core).
  */
 import type { Calendar } from '@quorate/io';
 import type { EventQueue } from '../schedule.js';
 
 /** The first moment of 2030. */
 export const START_DATE_MS = 1_893_456_000_000;
-/** Direction of the error of the second and the third member. */
+/** Sign of the clock error by member number: member 2 is ahead, member 3 behind. */
 const ERROR_SIGNS: Readonly<Record<string, number>> = { 2: 1, 3: -1 };
 const ERRORS_MS: readonly number[] = [700, 86_400_000, 0, 3_000];
-/** Milliseconds between two jumps of a wrong date. */
+/** Milliseconds between two changes of a wall clock's error. */
 const JUMP_EVERY_MS = 3_700;
 
 interface Times {
@@ -18,7 +18,7 @@ interface Times {
   readonly jumpedMs?: number;
 }
 
-/** `voters` returns the number of voters that the member knows. A sole voter has the right date, because nobody could contradict it. */
+/** `voters` returns the number of voters that the member knows. A sole voter gets a correct clock, because nobody could contradict it. */
 export function wrongCalendar(world: Times, name: string, voters: () => number): Calendar {
   const { schedule } = world;
   const sign = ERROR_SIGNS[name.replace(/\D/g, '')] ?? 0;
