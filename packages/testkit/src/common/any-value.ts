@@ -156,7 +156,7 @@ function fieldsIn(value: unknown, depth = 0): Field[] {
   return Object.keys(within).flatMap((name) => [{ within, name }, ...fieldsIn(within[name], depth + 1)]);
 }
 
-/** Returns a deep copy of `value` with one field corrupted by spoil(). */
+/** Returns a deep copy of `value` with one field corrupted by corruptField(). */
 export function spoilt<Value extends object>(value: Value, where: number, what: number): Value {
   const copy = structuredClone(value);
   spoil(copy, where, what);

@@ -1,6 +1,6 @@
 /**
- * A small shop that uses every kind of key that should end by itself: sessions, rate limits, records of `once`, jobs, a schedule and a lock.
- * Each visit has a new customer, so whatever a visit leaves behind makes the store grow.
+ * A sample shop application for leak tests. It uses every kind of key that should expire by itself: sessions, rate limits, idempotency
+ * records, jobs, a schedule and a lock. Each visit has a new customer, so any leaked key makes the store grow.
  */
 import type { Store } from '@quorate/api';
 
@@ -11,7 +11,7 @@ export interface ShopOptions {
   readonly leaseMs: number;
   /** Cron pattern of the report. */
   readonly reports: string;
-  /** Every so many orders are paid with `once`, whose records last for 20 minutes whatever the other lifetimes are. */
+  /** One order in this many is paid with the `once` option, whose idempotency records always last 20 minutes. */
   readonly onceEvery: number;
   /** Receives the errors of jobs and reports, except those that the shop causes on purpose. */
   readonly onError: (error: unknown) => void;
@@ -26,7 +26,7 @@ export interface Shop {
 
 const PRODUCTS = 50;
 const SESSION = JSON.stringify({ cart: 'x'.repeat(200) });
-/** One job in so many fails at every attempt. */
+/** One job in this many fails at every attempt. */
 const FAILING_EVERY = 10;
 const NO_ADDRESS = new Error('no such address');
 

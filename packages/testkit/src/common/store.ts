@@ -95,7 +95,7 @@ export function hashOf(store: Store, revision?: number): number {
   return hash.hash;
 }
 
-/** Calls store.sweep() until no work is left, with at most `keysMax` keys per call. */
+/** Frees all compacted versions: calls store.sweep(), with at most `keysMax` keys per call, until no work is left. */
 export function sweepAll(store: Store, keysMax = 1000): void {
   for (let slices = 0; store.sweep(keysMax); slices++) {
     if (slices > 100_000) throw new Error('the sweep does not come to an end');

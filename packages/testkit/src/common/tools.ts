@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 export const TOOLS: string = fileURLToPath(new URL('../../../../../.tools', import.meta.url));
 
-/** The program that the installer needs for each tool. */
+/** The package manager that the install script needs for each tool. */
 const INSTALLERS: Readonly<Record<string, string>> = {
   actionlint: 'micromamba',
   bun: 'micromamba',
@@ -33,7 +33,10 @@ const INSTALLERS: Readonly<Record<string, string>> = {
 
 process.env['PATH'] = [path.join(TOOLS, 'bin'), process.env['PATH'] ?? ''].join(path.delimiter);
 
-/** Throws in a quick test, which must need no tool. A skip there would hide the test from CI, which runs each file once. */
+/**
+ * Throws in a quick test (any file but *.slow.test.ts), which must need no external tool. Skipping instead would hide the test from CI,
+ * which runs each file once.
+ */
 export function assertToolsAllowed(name: string): void {
   if (process.env['QUICK_TEST'] !== 'true') return;
   throw new Error(`this file needs ${name}, so its name must end in .slow.test.ts`);

@@ -1,4 +1,4 @@
-/** A test store whose processes act as a user, so that tests with a movable clock also meet the checks of permissions. */
+/** A test store whose processes act as a non-root user, so that tests with a fake clock also go through permission checks. */
 import assert from 'node:assert/strict';
 import { nodePlatform } from '@quorate/io/node';
 import {
@@ -13,7 +13,7 @@ import { type AuthChange, decodeCommand, type KeyRange, ROOT } from '@quorate/st
 
 const USER = 'anna';
 
-/** Takes the commands of a member's owner and executes them as USER. Compaction, which only root may ask for, stays with the owner. */
+/** Executes the embedding application's commands as USER. Compaction requires root, so it keeps the application's full permissions. */
 class DemotingDoor extends UserDoor {
   readonly #owner: ServedDoor;
 
@@ -29,7 +29,7 @@ class DemotingDoor extends UserDoor {
   }
 }
 
-/** Returns the world for a TestStore in which authentication is enabled, and every process may read and write only `ranges`. */
+/** Returns the environment for a TestStore in which authentication is enabled, and every process may read and write only `ranges`. */
 export function userWorld(ranges: readonly KeyRange[]): TestWorld {
   const world = testWorld();
   const door = world.member.door as ServedDoor;

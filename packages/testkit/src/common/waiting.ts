@@ -10,7 +10,7 @@ export const CONDITION_TIMEOUT_MS: number =
   // Wine sends each file access through a server process, so a member may take a minute to start on a busy machine.
   process.env['UNDER_WINE'] === undefined ? 30_000 : 180_000;
 /**
- * Election timeout for clusters that are to keep their leader. On a busy machine a process or a sync can stall for over a second, which
+ * Election timeout for clusters whose leader must not change. On a busy machine a process or a sync can stall for over a second, which
  * would depose the leader, or fail the requests that wait for a handover. A start and a handover do not wait for this timeout.
  */
 export const STEADY_ELECTION_MS = 3_000;

@@ -19,7 +19,7 @@ const ANY_PROCESSOR = { ETCD_UNSUPPORTED_ARCH: process.arch };
 /** Flag values by flag name, without the leading dashes. */
 export type EtcdFlags = Readonly<Record<string, string>>;
 
-/** Flags of a cluster that is to keep its leader. */
+/** Flags for a cluster whose leader must not change: a long election timeout. */
 export const STEADY_FLAGS: EtcdFlags = { 'election-timeout': String(STEADY_ELECTION_MS) };
 
 export interface EtcdServersOptions {

@@ -22,7 +22,7 @@ let endPort = 0;
 export async function freePorts(count: number): Promise<number[]> {
   const ports: number[] = [];
   while (ports.length < count) {
-    // Claim the port before probing it, so that concurrent calls do not pick the same port.
+    // Reserve the port before probing it, so that concurrent calls do not pick the same port.
     const port = nextPort < endPort ? nextPort++ : undefined;
     if (port === undefined) await reserveBlock();
     else if (await isFree(port)) ports.push(port);

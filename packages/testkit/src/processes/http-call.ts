@@ -1,4 +1,4 @@
-/** The HTTP requests of the tests' helpers. */
+/** The HTTP client that the test helpers use. */
 import { type Agent, type ClientRequest, type IncomingMessage, request as requestPlainly } from 'node:http';
 import { type RequestOptions, request as requestSecurely } from 'node:https';
 import { buffer } from 'node:stream/consumers';

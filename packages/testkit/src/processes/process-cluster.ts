@@ -49,7 +49,7 @@ const HARNESS_ENV: Readonly<Record<string, string>> = {
   QUORATE_LOG_FORMAT: 'text',
 };
 
-/** Settings of a cluster that is to keep its leader. */
+/** Settings for a cluster whose leader must not change: a long election timeout. */
 export const STEADY_ENV: Readonly<Record<string, string>> = { QUORATE_ELECTION_TIMEOUT: `${STEADY_ELECTION_MS}ms` };
 
 export class ProcessCluster {
@@ -185,7 +185,7 @@ export class ProcessCluster {
     throw new Error(`members that applied the same log hold different states: ${rows.join('; ')}`);
   }
 
-  /** Status of each running member; undefined if it does not answer. */
+  /** Status of each running member; undefined if it does not respond. */
   async statuses(): Promise<Map<ProcessMember, MemberStatus | undefined>> {
     const up = this.#up();
     const statuses = await Promise.all(up.map((member) => member.status()));

@@ -154,14 +154,14 @@ export class ProcessMember {
     return (await response)[0];
   }
 
-  /** Status of this member; undefined if it does not answer. */
+  /** Status of this member; undefined if it does not respond. */
   async status(): Promise<MemberStatus | undefined> {
     if (!this.isUp) return undefined;
     const result = await this.call({ method: 'GET', path: '/cluster/status', timeoutMs: STATUS_TIMEOUT_MS });
     return result.kind === 'answer' && result.status === 200 ? (JSON.parse(result.body) as MemberStatus) : undefined;
   }
 
-  /** Resolves when the member answers linearizable reads. Rejects at once if the process ends. */
+  /** Resolves when the member serves linearizable reads. Rejects at once if the process ends. */
   async waitReady(timeoutMs?: number): Promise<void> {
     const isReady = await waitUntil(
       async () => {

@@ -1,9 +1,9 @@
 /**
- * Slows the syncs of real processes, as a throttled volume does. A preloaded library holds the calling thread after each sync, and after
+ * Slows the syncs of real processes, as a throttled volume does. A preloaded library blocks the calling thread after each sync, and after
  * each write to a file with O_DSYNC. Programs that bypass the C library, such as etcd, are not slowed.
  *
  *     const syncs = new SlowSyncs();
- *     const cluster = await ProcessCluster.start({ size: 3, command: () => syncs.around(command) });
+ *     const cluster = await ProcessCluster.start({ size: 3, command: () => syncs.wrap(command) });
  *     syncs.set(1_100);
  *
  * Members with different disks need one SlowSyncs each.
@@ -14,7 +14,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { keepTemporaryFolder } from './process-member.js';
 
-/** The delay in milliseconds is the length of a file, because a length changes atomically. */
+/** C source of the preloaded library. It reads the delay in milliseconds from a file's size, because a size changes atomically. */
 const SOURCE = String.raw`
 #define _GNU_SOURCE
 #include <fcntl.h>
@@ -68,7 +68,7 @@ export class SlowSyncs {
     execFileSync('cc', ['-shared', '-fPIC', define, '-o', this.#library, '-x', 'c', '-'], { input: SOURCE });
   }
 
-  /** Returns a command that runs `command` with these syncs. It turns off io_uring, which bypasses the C library. */
+  /** Returns a command that runs `command` with slowed syncs. It turns off io_uring, which bypasses the C library. */
   around(command: readonly string[]): readonly string[] {
     return ['env', `LD_PRELOAD=${this.#library}`, 'UV_USE_IO_URING=0', ...command];
   }

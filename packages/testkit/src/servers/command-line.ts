@@ -1,4 +1,4 @@
-/** Test helpers that run the CLI in this process and provide endpoints that never answer. */
+/** Test helpers that run the CLI in this process and provide endpoints that never respond. */
 import type { AddressInfo, Socket } from 'node:net';
 import { createServer } from 'node:net';
 import type { TestContext } from 'node:test';
@@ -29,7 +29,7 @@ const hangUp = (socket: Socket): void => {
   socket.once('data', () => socket.destroy());
 };
 
-/** Starts a server that closes each connection as soon as data arrives, without answering. */
+/** Starts a server that closes each connection as soon as data arrives, without responding. */
 export async function runHangingUp(t: TestContext, tls?: TlsOptions): Promise<string> {
   const server = tls === undefined ? createServer(hangUp) : createTlsServer(tls, hangUp);
   await new Promise<void>((resolve) => server.listen(0, 'localhost', resolve));

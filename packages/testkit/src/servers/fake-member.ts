@@ -28,7 +28,7 @@ const toKey = (key: Bytes): string => Buffer.from(key as string).toString('latin
 
 export class FakeMember implements Member {
   trouble: Trouble = 'none';
-  /** Number of calls that the fake is holding back to simulate a slow member (`trouble` is 'slow'). */
+  /** Number of calls that the fake is holding back to simulate a slow member (`failureMode` is 'slow'). */
   waiting = 0;
   /** Releases the most recently delayed call. */
   release: () => void = () => {};
@@ -52,7 +52,7 @@ export class FakeMember implements Member {
   }
 
   /**
-   * The callback-based API that protocol servers use. It meets the same `trouble`, but has a store of its own: writes through `door` do not
+   * The callback-based API that protocol servers use. It obeys `failureMode` too, but has a store of its own: writes through `door` do not
    * appear in `entries`.
    */
   readonly door: MemberDoor = this.#troubled(directDoor(openStandalone().door));

@@ -37,7 +37,7 @@ async function enable(client: Client, addUser: (name: string) => Promise<unknown
   await auth.enable();
 }
 
-/** Logs every user in. `former` is the token for the caller of that name, if its user is deleted already. */
+/** Logs every user in. If the user `former` is already deleted, pass its old token as `former`. */
 export async function logIn(client: Client, former?: string): Promise<TokensByCaller> {
   const tokens: Record<string, string> = { nobody: '', stranger: 'invented.17', ...(former && { former }) };
   for (const name of TOKEN_CALLERS) {

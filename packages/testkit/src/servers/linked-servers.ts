@@ -1,4 +1,4 @@
-/** Three members whose peers reach them through links, which a test or a benchmark can slow down. */
+/** Three members whose peer traffic goes through proxies (Link), which a test or a benchmark can slow down. */
 import { type EtcdFlags, EtcdServers } from '../processes/etcd-servers.js';
 import { freePorts } from '../processes/free-ports.js';
 import { Link } from './link.js';
@@ -9,7 +9,7 @@ export interface LinkedServers {
   stop(): Promise<unknown>;
 }
 
-/** Only the first `linked` members get a link, because each link adds a few milliseconds. */
+/** Starts the cluster. Only the first `linked` members get a proxy, because each proxy adds a few milliseconds. */
 export async function startLinked(
   command: readonly string[],
   linked: number,

@@ -66,7 +66,7 @@ export class Mode {
 
   /** Starts a server in this process. */
   readonly runEtcd = async (t: TestContext, options: TestEtcdOptions = {}): Promise<RunningEtcd> => {
-    // The users are added through the door as it is, because a test's door may refuse every write.
+    // Add root through the member's unwrapped API, because a test's wrapper may refuse every write.
     let own: MemberDoor | undefined;
     const door = (given: MemberDoor): MemberDoor => {
       own = given;

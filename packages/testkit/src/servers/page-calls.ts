@@ -111,7 +111,7 @@ export async function addUsers(store: MemberStore, users: Readonly<Record<string
 }
 
 export interface RunningPage {
-  /** The member, with its owner's permissions. */
+  /** The embedded member, with full permissions. */
   readonly store: MemberStore;
   /** The server's host:port. */
   readonly address: string;

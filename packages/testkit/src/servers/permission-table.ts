@@ -161,7 +161,8 @@ export const ROWS: readonly PermissionRow[] = [
   row(MAINTENANCE.MoveLeader, { targetID: 4711n }, ADMIN, { http: [['POST', '/cluster/transfer-leadership', []]] }),
   row(MAINTENANCE.Downgrade, { action: 'VALIDATE', version: '3.6.0' }, ADMIN),
   row(AUTH.AuthStatus, {}, ['nobody', 'old JWT of root', ...USERS]),
-  // The test sends GET, which the server refuses only after the permission check. A rotation would end the tokens of all callers.
+  // The test sends GET, which the server refuses only after the permission check. A POST would rotate the token key and invalidate the
+  // tokens of all callers.
   row(AUTH.AuthEnable, {}, ADMIN, { http: [['GET', '/cluster/rotate-token-key']] }),
   row(AUTH.UserAdd, { name: 'root', password: 'long enough' }, ADMIN),
   row(AUTH.UserList, {}, ADMIN),

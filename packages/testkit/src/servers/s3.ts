@@ -63,9 +63,9 @@ function command(ports: readonly number[]): string[] {
   ];
 }
 
-/** Resolves once the bucket takes files without delay. */
+/** Resolves once the bucket accepts uploads without delay. */
 async function prepare(filerPort: number | undefined, target: BackupTarget): Promise<boolean> {
-  // A bucket is a folder of the file service, which needs no signature.
+  // Create the bucket as a directory through SeaweedFS's filer, which needs no signed request.
   await (await fetch(`http://127.0.0.1:${filerPort}/buckets/${BUCKET}/`, { method: 'POST' })).arrayBuffer();
   const { bucket } = await openArchive(target);
   // After its first file, SeaweedFS 4.18 holds up all puts until it has run for 15 s. No flag shortens that.
@@ -101,7 +101,7 @@ export async function startS3Server(): Promise<S3Server> {
   const stop = async (): Promise<void> => {
     await server.kill();
     removeTemporaryFolder(folder);
-    // No flag moves these sockets.
+    // SeaweedFS always puts these sockets in /tmp, so remove them separately.
     for (const [at, name] of SERVICES.entries())
       rmSync(`/tmp/seaweedfs-${name}-grpc-${ports[2 * at + 1]}.sock`, { force: true });
   };

@@ -56,10 +56,10 @@ export interface TestEtcdOptions extends Partial<EtcdSettings> {
   readonly receiveTimeoutMs?: number;
   readonly unreadMs?: number;
   readonly isAudited?: boolean;
-  /** Returns true while the member is to give way to a second cluster. */
+  /** Returns true while the member must refuse requests because it has detected a second cluster (split brain). */
   readonly isYielding?: () => boolean;
   readonly limits?: (callers: Callers) => RequestLimits;
-  /** Serves TLS too. `client` stays plain. */
+  /** Serves TLS too. `client` still connects without TLS. */
   readonly tls?: HttpTlsOptions | undefined;
 }
 
@@ -136,7 +136,10 @@ export function doorWith<Door extends MemberDoor>(door: Door, changes: Partial<M
   return Object.create(door, Object.getOwnPropertyDescriptors(changes)) as Door;
 }
 
-/** Makes the member build the whole response of a write at once, as a follower does while it asks the leader about lost replies. */
+/**
+ * Makes the member build a write's whole response at once instead of incrementally, as a follower does while it asks the leader about lost
+ * responses.
+ */
 export const WRITES_AT_ONCE: TestEtcdOptions = {
   door: (door) => doorWith(door, { execute: (command, done) => door.execute(command, done) }),
 };
@@ -175,7 +178,7 @@ export function call<Request, Response>(
       decoding(method.response),
       request,
       metadataOf(fields),
-      // The deadline only ends a hang. Many large calls at once take seconds of CPU time, which a busy machine stretches.
+      // The deadline only guards against a hang. Many large calls at once take seconds of CPU time, which a busy machine stretches.
       { deadline: Date.now() + 4 * CONDITION_TIMEOUT_MS },
       (error, response) => (response === undefined ? reject(error ?? new Error('no response')) : resolve(response)),
     );
@@ -265,7 +268,7 @@ export class Watching extends Conversation<WatchRequest, WatchResponse> {
     return response;
   }
 
-  /** Repeats a progress request until it is answered. Returns all responses up to and including that response. */
+  /** Repeats a progress request until it gets a response. Returns all responses up to and including that response. */
   async untilProgress(): Promise<readonly WatchResponse[]> {
     const responses: WatchResponse[] = [];
     for (;;) {
@@ -365,7 +368,7 @@ export const bytes = (text: string): Uint8Array => Buffer.from(text, 'latin1');
 export const base64 = (text: string): string => Buffer.from(text, 'latin1').toString('base64');
 export const text = (value: Uint8Array | undefined): string => Buffer.from(value ?? []).toString('latin1');
 
-/** Waits for some turns of the event loop, to check that nothing happens. */
+/** Waits for some iterations of the event loop, to check that nothing happens. */
 export async function turns(count = 20): Promise<void> {
   for (let turn = 0; turn < count; turn += 1) await new Promise((resolve) => setImmediate(resolve));
 }
