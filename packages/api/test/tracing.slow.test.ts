@@ -4,8 +4,8 @@ import { tracingChannel } from 'node:diagnostics_channel';
 import { type TestContext, test } from 'node:test';
 import { inspect } from 'node:util';
 import { type Backend, op } from '@quorate/api';
-import { wrapped } from '@quorate/api/store/wrapped';
 import { testStore } from '@quorate/replica/test-store';
+import { wrapped } from '../src/store/wrapped.js';
 import { STORES } from './stores.js';
 
 type Event = Readonly<Record<string, unknown>>;

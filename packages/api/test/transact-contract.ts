@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type KeyValue, op, type Tx, when } from '@quorate/api';
-import { unwatched } from '@quorate/api/store/boundary';
 import { z } from 'zod';
+import { unwatched } from '../src/store/boundary.js';
 import type { Opened } from './stores.js';
 
 function texts(found: readonly (KeyValue | undefined)[]): string {

@@ -1,5 +1,5 @@
 /** Opens the archive that a cluster's settings name. */
-import { anchorsIn } from '@quorate/api/node/tls-files';
+import { anchorsIn } from '@quorate/api/tls-files';
 import type { Bucket } from './bucket/bucket.js';
 import {
   type CredentialSource,

@@ -1,6 +1,6 @@
 /** The members of the cluster: `client.cluster`. */
 
-import type { Check, Table } from '@quorate/api/arguments/index';
+import type { Check, Table } from '@quorate/api/arguments';
 import { type Member, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';

@@ -1,7 +1,7 @@
 /** Transaction conditions from @quorate/api, wrapped to throw ClientErrors. */
 
 import { type Condition, type Conditions, when as storeWhen } from '@quorate/api';
-import type { Check } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments';
 import { Compare } from '@quorate/proto';
 import { allAsClient, checks } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';

@@ -1,5 +1,5 @@
 /** The stream between a queue's worker and the dispatcher in a member. See Backend.dispatch(). */
-import type { Applicant, Ask } from '@quorate/api/store/backend';
+import type { Applicant, Ask } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
 import { REFUSALS } from '@quorate/proto/refusals';
 import type { Calls } from './calls/calls.js';

@@ -3,7 +3,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { hostname } from 'node:os';
 import { type KeyRange, LeaseKeeper, systemClock, type WatchBatch, type WatchSettings } from '@quorate/api';
-import { watchWith } from '@quorate/api/store/boundary';
+import { watchWith } from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES } from '@quorate/proto';
 import type { ClientConfig } from './arguments/client-options.js';
 import { socketPathOf } from './arguments/endpoints.js';

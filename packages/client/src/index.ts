@@ -64,7 +64,7 @@ export type {
   WorkOptions,
 } from '@quorate/api';
 export { JobError, StoreError } from '@quorate/api';
-export type { Bytes } from '@quorate/api/arguments/index';
+export type { Bytes } from '@quorate/api/arguments';
 export type { ClientOptions, Credentials, TlsOptions } from './arguments/client-options.js';
 export type { CallOptions } from './arguments/options.js';
 export type { KeySelection, SelectionOptions } from './arguments/selection.js';

@@ -1,8 +1,8 @@
 /** `client.kv`: wraps the Kv of @quorate/api with the client's options and errors, and omits the stores' extensions to etcd's API. */
 
 import { Kv as CommonKv, type KeyValue, type PutSettings, type RangeResult } from '@quorate/api';
-import type { Bytes, Table } from '@quorate/api/arguments/index';
-import { withBoundedKey } from '@quorate/api/store/bounded-increments';
+import type { Bytes, Table } from '@quorate/api/arguments';
+import { withBoundedKey } from '@quorate/api/internal';
 import { SERVICES } from '@quorate/proto';
 import { DIALECT } from './arguments/dialect.js';
 import { checks, optionsOf } from './arguments/kinds.js';

@@ -1,8 +1,8 @@
 /** Status, backups, alarms and leadership: `client.maintenance`. */
 
 import { systemClock } from '@quorate/api';
-import type { Check, Table } from '@quorate/api/arguments/index';
-import { budget } from '@quorate/api/common/bounds';
+import type { Check, Table } from '@quorate/api/arguments';
+import { budget } from '@quorate/api/common';
 import { type AlarmType, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { checks, memberId, optionsOf } from './arguments/kinds.js';
 import { CALL, type CallOptions } from './arguments/options.js';

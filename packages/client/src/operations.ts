@@ -1,7 +1,7 @@
 /** Transaction operations from @quorate/api, wrapped to throw ClientErrors. */
 
 import { type Operation, type Operations, op as storeOp } from '@quorate/api';
-import type { Check } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments';
 import { RequestOp } from '@quorate/proto';
 import { allAsClient, checks } from './arguments/kinds.js';
 import { messageCopied } from './arguments/request.js';

@@ -18,7 +18,7 @@ import {
   type WatchEvent,
   type WatchSettings,
 } from '@quorate/api';
-import { onAbort } from '@quorate/api/common/signals';
+import { onAbort } from '@quorate/api/common';
 import {
   GRPC_CODES,
   type ResponseHeader,

@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import path from 'node:path';
 import { after, before, describe, type TestContext, test } from 'node:test';
 import { Numbering, systemClock } from '@quorate/api';
-import { withFallback } from '@quorate/api/common/fallback';
+import { withFallback } from '@quorate/api/common';
 import { waitUntil } from '@quorate/testkit';
 import { quorate } from '@quorate/testkit/servers/command-line';
 import { Link } from '@quorate/testkit/servers/link';

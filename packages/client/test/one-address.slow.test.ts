@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { Socket } from 'node:net';
 import { describe, type TestContext, test } from 'node:test';
-import { rotatingLookup } from '@quorate/api/node/lookups';
+import { rotatingLookup } from '@quorate/api/lookups';
 import { GRPC_CODES } from '@quorate/proto';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { Link } from '@quorate/testkit/servers/link';

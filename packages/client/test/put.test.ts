@@ -1,7 +1,7 @@
 /** Tests which request carries a put. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { BasicStore } from '@quorate/api/store/basic-store';
+import { BasicStore } from '@quorate/api/internal';
 import { ETCD_ERRORS } from '@quorate/proto';
 import { type Wire, WireBackend } from '../src/common/wire-backend.js';
 import { ClientError } from '../src/index.js';

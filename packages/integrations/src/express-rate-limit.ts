@@ -5,7 +5,7 @@
  * requests, and `ends/<client>` holds the time for the `RateLimit` and `Retry-After` headers. Only those headers depend on a process's clock.
  */
 import { type Operation, type OperationResult, op, type Store, when } from '@quorate/api';
-import { checks } from '@quorate/api/arguments/kinds';
+import { checks } from '@quorate/api/arguments';
 import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
 
 export interface RateLimitStoreOptions extends AdapterOptions {

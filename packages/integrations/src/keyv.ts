@@ -1,7 +1,7 @@
 /** The entry point `quorate/keyv`. Each of Keyv's namespaces gets a folder below the prefix. */
 import type { Store } from '@quorate/api';
-import { checks } from '@quorate/api/arguments/kinds';
-import { invalid } from '@quorate/api/common/errors';
+import { checks } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import { Namespace } from './keyv-6.js';
 import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
 

@@ -1,8 +1,7 @@
 /** The base of all adapters: access to the keys under one prefix, in a store that may be opened lazily. */
 import type { Store } from '@quorate/api';
-import { STORED_MS_MAX, type Table } from '@quorate/api/arguments/checks';
-import { checks } from '@quorate/api/arguments/kinds';
-import { withFallback } from '@quorate/api/common/fallback';
+import { checks, STORED_MS_MAX, type Table } from '@quorate/api/arguments';
+import { withFallback } from '@quorate/api/common';
 
 export interface AdapterOptions {
   /** The beginning of every key that the adapter writes. */

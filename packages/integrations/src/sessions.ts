@@ -1,7 +1,6 @@
 /** Web sessions as JSON, one key each. A key expires with its session's cookie. */
 import { op, type Store, when } from '@quorate/api';
-import type { Table } from '@quorate/api/arguments/checks';
-import { checks } from '@quorate/api/arguments/kinds';
+import { checks, type Table } from '@quorate/api/arguments';
 import { ADAPTER, type AdapterOptions, expiry, Prefixed } from './prefixed.js';
 
 export interface SessionStoreOptions extends AdapterOptions {

@@ -1,7 +1,6 @@
 /** The entry point `quorate/unstorage`. */
 import type { Store, StoreError, WatchBatch } from '@quorate/api';
-import type { Table } from '@quorate/api/arguments/checks';
-import { checks } from '@quorate/api/arguments/kinds';
+import { checks, type Table } from '@quorate/api/arguments';
 import { ADAPTER, type AdapterOptions, Prefixed } from './prefixed.js';
 
 export interface DriverOptions extends AdapterOptions {

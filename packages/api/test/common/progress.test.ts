@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { whenFurther } from '@quorate/api/common/progress';
+import { whenFurther } from '../../src/common/progress.js';
 
 test('the bytes of three attempts are progress, and then only a new record', () => {
   const seen: number[] = [];

@@ -2,11 +2,11 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { type Backend, op, type Store, type StoreError, Writes, when } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
-import { StoreError as Refusal } from '@quorate/api/common/errors';
-import { BasicStore } from '@quorate/api/store/basic-store';
-import { boundedIn } from '@quorate/api/store/bounded-increments';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { pause } from '../../src/common/clock.js';
+import { StoreError as Refusal } from '../../src/common/errors.js';
+import { BasicStore } from '../../src/store/basic-store.js';
+import { boundedIn } from '../../src/store/bounded-increments.js';
 
 const [MINUTE_MS, HOUR_MS, DAY_MS] = [60_000, 3_600_000, 86_400_000];
 const MIDNIGHT_MS = Date.UTC(2030, 0, 2);

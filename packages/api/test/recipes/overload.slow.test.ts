@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { Store, StoreError } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
-import { TurnOrder } from '@quorate/api/common/turns';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
+import { pause } from '../../src/common/clock.js';
+import { TurnOrder } from '../../src/common/turns.js';
 
 const LOAD_MS = 60_000;
 const DEADLINE_MS = 10_000;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { Store } from '@quorate/api';
-import { LimitChecks } from '@quorate/api/store/limit-checks';
 import { ClientError } from '@quorate/client';
 import { GRPC_CODES } from '@quorate/proto';
 import { testStore } from '@quorate/replica/test-store';
+import { LimitChecks } from '../../src/store/limit-checks.js';
 import { openMember, STORES } from '../stores.js';
 
 const BUCKET = { count: 2, perMs: 6_000_000, algorithm: 'token-bucket' } as const;

@@ -2,10 +2,10 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Run, type ScheduleOptions, StoreError } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
 import { TestProcess } from '@quorate/replica/serving';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
+import { pause } from '../../src/common/clock.js';
 import { openMember, STORES } from '../stores.js';
 
 const START = Date.UTC(2030, 0, 1);

@@ -4,7 +4,7 @@
  *
  * Only `unavailable` is repeated. Any other error is the bucket's considered response, and goes to the caller at once.
  */
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import { BucketError } from '../common/errors.js';
 import type { Bucket, ListedFile } from './bucket.js';
 

@@ -1,8 +1,7 @@
 /** Reads the small files that settings name: keys, credentials and certificate authorities. */
 
 import { createReadStream } from 'node:fs';
-import { decodeTextFile } from '@quorate/api/common/text-encoding';
-import { unreadable } from '@quorate/api/common/unreadable';
+import { decodeTextFile, unreadable } from '@quorate/api/common';
 import { invalidSetting } from './target.js';
 
 const BYTES_MAX = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Reads the snapshot in a full. The archive checks only the files around it. */
 
 import { createHash } from 'node:crypto';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { StateMachine, StateStream } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import { StateReader, type StateSink } from '@quorate/store';

@@ -4,7 +4,7 @@
  * The archive's retry policy repeats each request that finds the bucket unavailable, and never gives up here. That leaves the errors that
  * need an operator, such as a missing permission, after which a whole step begins again.
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { Clock, EventLoop } from '@quorate/io';
 import { overdue, pauseAfter } from '../bucket/retrying-bucket.js';
 import type { Archive } from '../format/archive.js';

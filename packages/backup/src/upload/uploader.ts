@@ -8,7 +8,7 @@
  * An uploader ends with its leadership, or when the cluster gets another timeline. The next one starts from what the bucket holds, so a
  * leader may die at any point. Two leaders may also overlap: each uploads only committed entries, under its own writer id [U1].
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { Moment } from '../common/moment.js';
 import { noteUnchosen } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';

@@ -6,7 +6,7 @@
  */
 
 import { randomUUID } from 'node:crypto';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { type RestoredMember, type SnapshotSummary, type StaticMember, staticIds } from '@quorate/replica';
 import { restoredToken, type StaticIds } from '@quorate/replica/starting';
 import { parseInitialCluster } from '@quorate/server/config';

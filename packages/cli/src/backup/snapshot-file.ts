@@ -7,7 +7,7 @@
 import type { Stats } from 'node:fs';
 import { open, realpath, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { openEtcdBackup } from '@quorate/backup/etcd';
 import { EtcdFileError, isBolt } from '@quorate/etcd-files/bolt-format';
 import { inspectSnapshot, QuorateError, type SnapshotSummary } from '@quorate/replica';

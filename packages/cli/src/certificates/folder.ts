@@ -1,7 +1,7 @@
 /** Reads and writes the files in the directory of `quorate certificates`. */
 import { lchown, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { certificatesIn, privateKeyIn } from '@quorate/api/node/tls-files';
+import { certificatesIn, privateKeyIn } from '@quorate/api/tls-files';
 import { CA_KEY_TYPES, type KeyPair, type Revocation, readRevocations } from '@quorate/io/tls';
 import { FOLDER_FILES, USERS_CA } from '@quorate/server/config';
 

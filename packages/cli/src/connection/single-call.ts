@@ -1,6 +1,5 @@
 /** Makes the single call of a command such as `put`: through the client, or as JSON if no endpoint speaks HTTP/2. */
-import { outcomeOf } from '@quorate/api/common/call-failures';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf, outcomeOf } from '@quorate/api/common';
 import { Client, ClientError } from '@quorate/client';
 import { searchOnce } from '@quorate/client/search';
 import { GRPC_CODES, type MessageInit, type Method } from '@quorate/proto';

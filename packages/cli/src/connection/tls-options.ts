@@ -6,8 +6,8 @@
 import { existsSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import type * as nodeTls from 'node:tls';
-import { unreadable } from '@quorate/api/common/unreadable';
-import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/node/tls-files';
+import { unreadable } from '@quorate/api/common';
+import { anchorsIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/client';
 import { readRevocations, revocationIdOf } from '@quorate/io/tls';
 import { FOLDER_FILES, meaningOf } from '@quorate/server/config';

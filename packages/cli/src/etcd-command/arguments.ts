@@ -5,7 +5,7 @@
  * Flags have priority over ETCD_* variables, and empty variables are ignored.
  */
 
-import { nearest } from '@quorate/api/common/nearest';
+import { nearest } from '@quorate/api/common';
 import { boolean, joinedVariables, parseDurationMs, VARIABLES } from '@quorate/server/config';
 import { type EtcdFlag, etcdFlags, flagsByName, variableOf } from './flags.js';
 

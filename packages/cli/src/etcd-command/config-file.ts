@@ -4,7 +4,7 @@
  *
  * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a secret.
  */
-import { nearest } from '@quorate/api/common/nearest';
+import { nearest } from '@quorate/api/common';
 import { printable } from '@quorate/server/common';
 import { isDecoded } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';

@@ -1,5 +1,5 @@
 /** Bulk writer: batches keys into transactions and runs several transactions concurrently. */
-import { groupPrefixOf, inGroupOrder } from '@quorate/api/recipes/queue/copying';
+import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import { ClientError, type ClientStore, op, StoreError } from '@quorate/client';
 import { TransactionPacker } from '@quorate/server/common';
 

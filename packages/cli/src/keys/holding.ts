@@ -5,7 +5,7 @@
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { constants } from 'node:os';
-import { onAbort } from '@quorate/api/common/signals';
+import { onAbort } from '@quorate/api/common';
 import type { Lock } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, whileOutputIsOpen } from '../common/io.js';

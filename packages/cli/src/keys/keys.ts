@@ -2,7 +2,7 @@
 
 import { isUtf8 } from 'node:buffer';
 import { readFileSync } from 'node:fs';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { SERVICES } from '@quorate/proto';
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';

@@ -1,6 +1,6 @@
 /** `quorate ls`, `get --prefix`, `watch` and `export`: many keys at once. */
 
-import { sequenceOf } from '@quorate/api/recipes/queue/copying';
+import { sequenceOf } from '@quorate/api/internal';
 import { type ClientStore, type KeyValue, StoreError } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 import { printable } from '@quorate/server/common';

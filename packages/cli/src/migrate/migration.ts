@@ -17,8 +17,8 @@
  * resynchronizes this way if the source compacts unread revisions or the target loses a lease.
  */
 import { setTimeout as delay } from 'node:timers/promises';
-import { patient } from '@quorate/api/common/progress';
-import { groupPrefixOf, sequenceOf } from '@quorate/api/recipes/queue/copying';
+import { patient } from '@quorate/api/common';
+import { groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 import { type Client, ClientError, type KeyValue, op, type WatchBatch, type WatchEvent } from '@quorate/client';
 import { CopyBatch } from './batch.js';
 import { type SourceKey, TargetDifference, type TargetKey } from './difference.js';

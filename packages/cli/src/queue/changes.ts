@@ -1,5 +1,5 @@
 /** The commands of `quorate queue` that change jobs or a whole queue. */
-import { changeInOrder } from '@quorate/api/recipes/queue/copying';
+import { changeInOrder } from '@quorate/api/internal';
 import type { JobState, QueuedJob } from '@quorate/client';
 import { printable } from '@quorate/server/common';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';

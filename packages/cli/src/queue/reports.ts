@@ -1,5 +1,5 @@
 /** `quorate queue list`, `show`, `jobs` and `get`. All stored text goes through table(), which escapes control characters. */
-import { isAgeSampled } from '@quorate/api/recipes/queue/readiness';
+import { isAgeSampled } from '@quorate/api/internal';
 import {
   type ClientStore,
   type JobState,

@@ -4,7 +4,7 @@
  * The whole difference is read before the first write, because the writes make history themselves, and may cause the compaction of the
  * state that they come from. It is packed into buffers, so that a million keys take little more memory than their bytes.
  */
-import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/recipes/queue/copying';
+import { dueMsOf, groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import { isBelowRecipes, reasonToLeave, TransactionPacker } from '@quorate/server/common';
 
 /** A key in one of the two states. */

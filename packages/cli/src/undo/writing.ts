@@ -1,5 +1,5 @@
 /** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
-import { ttlMsUntil } from '@quorate/api/recipes/queue/copying';
+import { ttlMsUntil } from '@quorate/api/internal';
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 

@@ -1,5 +1,5 @@
 /** The options of a client, their defaults and their limits. */
-import type { Check, Table } from '@quorate/api/arguments/index';
+import type { Check, Table } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
 import type { Password, PasswordSource } from '../common/password.js';
 import { originsOf } from './endpoints.js';

@@ -1,5 +1,5 @@
 /** Adapts the argument checks of @quorate/api's Kv, Txn, watch and leases to the client's options and errors. */
-import { Dialect } from '@quorate/api/arguments/index';
+import { Dialect } from '@quorate/api/arguments';
 import { ClientError, invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
 import { CALL } from './options.js';

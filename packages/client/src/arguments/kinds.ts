@@ -1,6 +1,6 @@
 /** The client's argument checks, which throw an `invalid` ClientError before anything is sent. */
 import { StoreError } from '@quorate/api';
-import { type Check, Checks } from '@quorate/api/arguments/index';
+import { type Check, Checks } from '@quorate/api/arguments';
 import { ClientError, invalidRequest } from '../common/errors.js';
 
 export const checks: Checks = new Checks(invalidRequest);

@@ -1,5 +1,5 @@
 /** The options that every call of the client has. */
-import type { Check, Table } from '@quorate/api/arguments/index';
+import type { Check, Table } from '@quorate/api/arguments';
 import { invalidRequest } from '../common/errors.js';
 import { originOf } from './endpoints.js';
 import { checks } from './kinds.js';

@@ -3,8 +3,8 @@
  * The codecs do not check types: a number passed as a key would be sent as an empty key.
  */
 
-import type { Check } from '@quorate/api/arguments/index';
-import { messageOf } from '@quorate/api/common/errors';
+import type { Check } from '@quorate/api/arguments';
+import { messageOf } from '@quorate/api/common';
 import { type AnyMethod, type Codec, ENUMS, MAX_DEPTH, MESSAGES, type MethodKind } from '@quorate/proto';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';

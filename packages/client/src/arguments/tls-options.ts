@@ -2,9 +2,9 @@
 
 import { readFileSync } from 'node:fs';
 import { type ConnectionOptions, createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { shown, type Table } from '@quorate/api/arguments/index';
-import { messageOf } from '@quorate/api/common/errors';
-import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/node/tls-files';
+import { shown, type Table } from '@quorate/api/arguments';
+import { messageOf } from '@quorate/api/common';
+import { anchorsIn, certificatesIn, checkPair, type TlsFile, unfitness } from '@quorate/api/tls-files';
 import { invalidRequest } from '../common/errors.js';
 import { checks } from './kinds.js';
 

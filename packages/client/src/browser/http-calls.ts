@@ -1,9 +1,7 @@
 /** Calls the JSON gateway with fetch(), because browsers cannot speak gRPC. */
 
 import { bounded, type CallOptions, StoreError, systemClock } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
-import { messageOf } from '@quorate/api/common/errors';
-import { onProgressOf } from '@quorate/api/common/progress';
+import { messageOf, onProgressOf, pause } from '@quorate/api/common';
 import {
   type AnyMethod,
   type Codec,

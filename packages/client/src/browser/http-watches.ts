@@ -9,7 +9,7 @@
  */
 
 import { StoreError, systemClock } from '@quorate/api';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import { type MessageInit, SERVICES, type WatchCreateRequest, type WatchResponse } from '@quorate/proto';
 import { ClientError, isPassing } from '../common/errors.js';
 import { cancellationOf } from '../common/watch-messages.js';

@@ -6,10 +6,8 @@
  */
 
 import { type NumberedWrite, Numbering, systemClock } from '@quorate/api';
-import { messageOf } from '@quorate/api/common/errors';
-import { numbered } from '@quorate/api/common/fallback';
-import { onProgressOf } from '@quorate/api/common/progress';
-import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/store/retries';
+import { messageOf, numbered, onProgressOf } from '@quorate/api/common';
+import { type CallFacts, decide, inDoubtIf, isMemberUnfit, mayLeave } from '@quorate/api/internal';
 import { GRPC_CODES, type MessageInit, type Method, SERVICES, type StatusResponse } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { TICKET_PATHS } from '@quorate/proto/tickets';

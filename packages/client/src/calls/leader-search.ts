@@ -2,7 +2,7 @@
  * Finds the leader among a client's endpoints. Members' advertised addresses are not dialed: on the client's network they may lead
  * elsewhere.
  */
-import type { FoundLeader } from '@quorate/api/store/leader-route';
+import type { FoundLeader } from '@quorate/api/internal';
 import type { StatusResponse } from '@quorate/proto';
 import type { Connection } from '../transport/connection.js';
 import { afterListening } from '../transport/patience.js';

@@ -6,9 +6,7 @@
  * the calls.
  */
 import { systemClock } from '@quorate/api';
-import { backoffMs } from '@quorate/api/common/backoff';
-import { pause } from '@quorate/api/common/clock';
-import { messageOf } from '@quorate/api/common/errors';
+import { backoffMs, messageOf, pause } from '@quorate/api/common';
 import { GRPC_CODES } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { type PasswordSource, passwordOf } from '../common/password.js';

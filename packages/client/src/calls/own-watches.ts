@@ -4,7 +4,7 @@
  * write for longer.
  */
 import type { KeyRange } from '@quorate/api';
-import { overlaps, type Span, spanOf } from '@quorate/api/arguments/key-order';
+import { overlaps, type Span, spanOf } from '@quorate/api/arguments';
 import { type AnyMethod, type MessageInit, SERVICES, type TxnRequest } from '@quorate/proto';
 import { partsOf } from '@quorate/proto/txn-parts';
 

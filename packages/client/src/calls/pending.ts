@@ -5,7 +5,7 @@
  * share one listener. A call that succeeds in time therefore costs no timer, and no listener unless it has a signal of its own.
  */
 import { setMaxListeners } from 'node:events';
-import { type OnProgress, whenFurther } from '@quorate/api/common/progress';
+import { type OnProgress, whenFurther } from '@quorate/api/common';
 import { GRPC_CODES } from '@quorate/proto';
 import { DURATION_MAX_MS } from '../arguments/client-options.js';
 import type { CallFailure } from '../common/errors.js';

@@ -3,7 +3,7 @@
  * because it may reach a different cluster.
  */
 import { systemClock } from '@quorate/api';
-import { LeaderRoute } from '@quorate/api/store/leader-route';
+import { LeaderRoute } from '@quorate/api/internal';
 import { GRPC_CODES, type ResponseHeader } from '@quorate/proto';
 import { refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS } from '@quorate/proto/refusals';

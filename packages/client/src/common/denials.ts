@@ -1,7 +1,7 @@
 /**
  * Adds the user and the keys to a "permission denied" error. A server cannot, because etcd's clients recognise the error by its exact text.
  */
-import { textOf } from '@quorate/api/arguments/values';
+import { textOf } from '@quorate/api/arguments';
 import { partsOf, type TxnPart } from '@quorate/proto/txn-parts';
 import { ClientError } from './errors.js';
 

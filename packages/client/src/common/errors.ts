@@ -1,7 +1,7 @@
 /** The client's error class. Each error's `outcome` says whether the request may have been applied. */
 
 import { type AnyErrorCode, type Outcome, StoreError } from '@quorate/api';
-import { type CallFailure, outcomeOf } from '@quorate/api/common/call-failures';
+import { type CallFailure, outcomeOf } from '@quorate/api/common';
 import { type EtcdErrorName, etcdErrorNameOf, GRPC_CODES, type GrpcCodeName } from '@quorate/proto';
 import { type ErrorStatus, refusalOf } from '@quorate/proto/refusal-texts';
 import { REFUSALS, type RefusalCode } from '@quorate/proto/refusals';

@@ -1,6 +1,6 @@
 /** The password of a client, for Node.js and for browsers. */
 import { bounded, type CallOptions, systemClock } from '@quorate/api';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { invalidRequest } from './errors.js';
 
 /** A password, or a function that returns the current one. */

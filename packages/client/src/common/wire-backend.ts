@@ -18,12 +18,9 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { ownBytes } from '@quorate/api/arguments/checks';
-import { budget } from '@quorate/api/common/bounds';
-import { afterWrite } from '@quorate/api/common/errors';
-import { numbered } from '@quorate/api/common/fallback';
-import type { PlainPutOptions } from '@quorate/api/store/backend';
-import { putOf } from '@quorate/api/store/operations';
+import { ownBytes } from '@quorate/api/arguments';
+import { afterWrite, budget, numbered } from '@quorate/api/common';
+import { type PlainPutOptions, putOf } from '@quorate/api/internal';
 import {
   type MessageInit,
   type Method,

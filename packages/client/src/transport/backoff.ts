@@ -1,5 +1,5 @@
 /** Retry backoff: no delay while untried endpoints remain, then a delay that doubles each time all endpoints have failed. */
-import { backoffMs, jittered } from '@quorate/api/common/backoff';
+import { backoffMs, jittered } from '@quorate/api/common';
 import type { Settings } from '../arguments/client-options.js';
 
 export class Backoff {

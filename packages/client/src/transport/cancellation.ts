@@ -3,8 +3,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
-import { pause, systemClock } from '@quorate/api/common/clock';
-import { linked } from '@quorate/api/common/signals';
+import { linked, pause, systemClock } from '@quorate/api/common';
 
 /** Builds the error message for an abort reason of any type. */
 export function canceledBy(reason: unknown): string {

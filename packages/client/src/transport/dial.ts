@@ -1,7 +1,7 @@
 /** Opens the socket to an endpoint, and explains why a handshake failed. */
 import { connect as connectPlainly, isIP, type Socket } from 'node:net';
 import { checkServerIdentity, connect as connectSecurely, type TLSSocket } from 'node:tls';
-import { rotatingLookup } from '@quorate/api/node/lookups';
+import { rotatingLookup } from '@quorate/api/lookups';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Security } from '../arguments/tls-options.js';
 

@@ -4,7 +4,7 @@
  * An address is not a member: behind a load balancer, or under a name with changing addresses, the next connection may reach another one.
  * So redial() looks for a healthy member at the same address.
  */
-import { backoffMs, jittered } from '@quorate/api/common/backoff';
+import { backoffMs, jittered } from '@quorate/api/common';
 import { Connection, type ConnectionOwner } from './connection.js';
 
 /** Minimum time between two redials. It doubles with consecutive redials, to spare a single struggling server a reconnection storm. */

@@ -2,7 +2,7 @@
  * Endpoint failover. All calls use the same endpoint until it fails or stops responding. Concurrent calls share one search for a reachable
  * endpoint.
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { socketPathOf } from '../arguments/endpoints.js';
 import type { Connection, ConnectionOwner } from './connection.js';
 import { Endpoint } from './endpoint.js';

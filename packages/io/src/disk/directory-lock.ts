@@ -16,7 +16,7 @@
 import { randomInt } from 'node:crypto';
 import { realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
-import { wakeful } from '@quorate/api/common/wakeful-clock';
+import { wakeful } from '@quorate/api/common';
 import { DiskError } from '../interfaces/disk.js';
 import { HeldDirectory, type Ownership } from '../ownership/ownership.js';
 import { Takeover } from '../ownership/takeover.js';

@@ -7,7 +7,7 @@
 import { constants } from 'node:crypto';
 import type { Socket } from 'node:net';
 import { createServer, rootCertificates, type Server, type TLSSocket, type TlsOptions } from 'node:tls';
-import { anchorOf } from '@quorate/api/node/tls-files';
+import { anchorOf } from '@quorate/api/tls-files';
 import { RareReports } from '../system/rare-reports.js';
 import { forget, later } from '../system/timers.js';
 import { tlsReason } from './errors.js';

@@ -3,7 +3,7 @@
 import type { X509Certificate } from 'node:crypto';
 import { readFile } from 'node:fs/promises';
 import { createSecureContext, type SecureContext, type SecureContextOptions } from 'node:tls';
-import { unreadable } from '@quorate/api/common/unreadable';
+import { unreadable } from '@quorate/api/common';
 import {
   anchorOf,
   type CertificatePurpose,
@@ -11,7 +11,7 @@ import {
   checkPair,
   type TlsFile,
   unfitness,
-} from '@quorate/api/node/tls-files';
+} from '@quorate/api/tls-files';
 import type { TlsOptions } from '../interfaces/tls-options.js';
 import { chainTo } from './chain.js';
 import { opensslCiphers } from './ciphers.js';

@@ -11,7 +11,7 @@
 import { existsSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { linked, onAbort } from '@quorate/api';
-import { backoffMs, jittered } from '@quorate/api/common/backoff';
+import { backoffMs, jittered } from '@quorate/api/common';
 import { DirectoryInUse } from '@quorate/io/node';
 import { type BackupStatus, type OpenOptions, QuorateError } from '@quorate/replica';
 import { openError } from '@quorate/replica/serving';

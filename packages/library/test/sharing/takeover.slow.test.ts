@@ -6,7 +6,7 @@ import path from 'node:path';
 import { test } from 'node:test';
 import { Worker } from 'node:worker_threads';
 import type { StoreError } from '@quorate/api';
-import { Numbering } from '@quorate/api/store/numbering';
+import { Numbering } from '@quorate/api/internal';
 import { claimsIn, lockDirectory } from '@quorate/io/node';
 import { restore } from '@quorate/replica';
 import { OwnerEndpoint } from '@quorate/server/etcd/transport/owner-endpoint';

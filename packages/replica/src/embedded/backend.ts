@@ -23,8 +23,8 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { numbered } from '@quorate/api/common/fallback';
-import { watchWith } from '@quorate/api/store/boundary';
+import { numbered } from '@quorate/api/common';
+import { watchWith } from '@quorate/api/internal';
 import { type Result, resultsMaxOf } from '@quorate/core';
 import type { MessageInit, RangeRequest, TxnRequest } from '@quorate/proto';
 import { hasOperations, isSerializable } from '@quorate/proto/txn-parts';

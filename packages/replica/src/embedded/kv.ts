@@ -13,10 +13,9 @@ import {
   type SetResult,
   type TxnSender,
 } from '@quorate/api';
-import { CALL } from '@quorate/api/arguments/call-options';
-import { Dialect, isBytes, isDetached } from '@quorate/api/arguments/index';
-import { withCaller } from '@quorate/api/common/stacks';
-import { wrapped } from '@quorate/api/store/wrapped';
+import { CALL, Dialect, isBytes, isDetached } from '@quorate/api/arguments';
+import { withCaller } from '@quorate/api/common';
+import { wrapped } from '@quorate/api/internal';
 import type { Command, Response } from '@quorate/store';
 import { LIMITS } from '../member/arguments/calls.js';
 import { commandOf } from '../member/arguments/commands.js';

@@ -1,7 +1,7 @@
 /** `member.auth`: manages the cluster's users and roles from within a member's process. */
 
 import { randomBytes } from 'node:crypto';
-import { showCallers } from '@quorate/api/common/stacks';
+import { showCallers } from '@quorate/api/common';
 import { hashPassword, PasswordsBusyError } from '@quorate/io/passwords';
 import type { AuthChange, AuthState, KeyRange, PermissionType, Response } from '@quorate/store';
 import { grantOf } from '@quorate/store/auth/cluster-permissions';

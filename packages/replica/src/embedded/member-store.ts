@@ -1,7 +1,7 @@
 /** Exposes an in-process member through the generic Store interface. */
 
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
-import { showCallers } from '@quorate/api/common/stacks';
+import { showCallers } from '@quorate/api/common';
 import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';

@@ -1,7 +1,7 @@
 /** Repeats the calls of an embedded member until their deadline while it has no leader, and numbers the writes so that each is applied once. */
 
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import {
   type Failure,
   type FailureCode,

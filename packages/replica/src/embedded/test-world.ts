@@ -30,9 +30,9 @@ export interface TestWorld {
 const START_DATE_MS = Date.UTC(2030, 0, 1);
 
 export function testWorld({ seed = 1, startDate, awaitHandlers, ...network }: TestStoreOptions = {}): TestWorld {
-  // Scheduled jobs load '@quorate/api/recipes/times' with a dynamic import. Start that import now, and keep the test clock from advancing until
+  // Scheduled jobs load '@quorate/api/cron' with a dynamic import. Start that import now, and keep the test clock from advancing until
   // the import has finished.
-  const loaded = import('@quorate/api/recipes/times');
+  const loaded = import('@quorate/api/cron');
   const handlers: TestWorld['handlers'] = awaitHandlers === true ? new Map() : undefined;
   const isBusy = (): boolean => handlers !== undefined && [...handlers.values()].some(({ isRunning }) => isRunning);
   const expiry = {

@@ -4,7 +4,7 @@
  * Normally a member announces its new address by connecting to the others. If two members have both moved, neither can reach the other. So
  * a member without a leader asks every reachable member, and the `locate` callback, for the current addresses.
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { type Driver, decodePeerView } from '@quorate/core';
 import type { PeerAddress, Tracer } from '@quorate/io';
 import { forget, later, nodePlatform } from '@quorate/io/node';

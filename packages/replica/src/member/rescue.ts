@@ -8,7 +8,7 @@ import { createHash } from 'node:crypto';
 import { closeSync, fsyncSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { StateMachine } from '@quorate/core';
 import { paddingAfter } from '@quorate/etcd-files/seal';
 import { operatingSystem } from '@quorate/io/node';

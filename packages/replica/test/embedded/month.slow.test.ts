@@ -118,7 +118,7 @@ class Program {
 }
 
 // The schedule imports this module when it first runs, which would take real time.
-await import('@quorate/api/recipes/times');
+await import('@quorate/api/cron');
 
 test('a shop that is killed or closed each night stops growing', async () => {
   // Ticks of 20 ms would number 130 million.

@@ -5,7 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type TestContext, test } from 'node:test';
 import { Numbering, op } from '@quorate/api';
-import { withFallback } from '@quorate/api/common/fallback';
+import { withFallback } from '@quorate/api/common';
 import { outcomeUnknown } from '@quorate/core';
 import { freePorts, waitUntil } from '@quorate/testkit';
 import { STEADY_ELECTION_MS } from '@quorate/testkit/common/waiting';

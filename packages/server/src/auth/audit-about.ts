@@ -7,7 +7,7 @@
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { clipped } from '@quorate/api/common/records';
+import { clipped } from '@quorate/api/common';
 import type { TxnRequest, TxnResponse } from '@quorate/proto';
 import { partsOf } from '@quorate/proto/txn-parts';
 

@@ -9,7 +9,7 @@
  */
 
 import { createHash } from 'node:crypto';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 
 /** Backoff starts after this many failed logins by one user from one address. */
 const FREE = 5;

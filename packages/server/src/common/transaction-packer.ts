@@ -1,5 +1,5 @@
 /** Divides the writes of an import, a migration or a restore into transactions. */
-import { type CopiedKey, groupPrefixOf, sequenceOf } from '@quorate/api/recipes/queue/copying';
+import { type CopiedKey, groupPrefixOf, sequenceOf } from '@quorate/api/internal';
 
 export interface PackerOptions<Write> {
   readonly writesMax: number;

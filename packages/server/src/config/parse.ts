@@ -6,7 +6,7 @@
  * a text before it is known to be valid, and it returns fixed words.
  */
 
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { formatAddress, isLoopback, isUnspecified, parseAddress } from './address.js';
 import { type AwsVariables, checkBackupRelations } from './backup-settings.js';
 import { type EnvValue, parseEnvFile } from './env-file.js';

@@ -5,7 +5,7 @@
  * because its bytes do not say which one it is.
  */
 import { isUtf8 } from 'node:buffer';
-import { decodeTextFile, encodingOf } from '@quorate/api/common/text-encoding';
+import { decodeTextFile, encodingOf } from '@quorate/api/common';
 
 export { decodeTextFile };
 

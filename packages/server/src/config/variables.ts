@@ -2,7 +2,7 @@
  * Knows the names of the settings' variables, and recognizes one that a lost line end or a lost `=` has made part of something else.
  * Every name that these functions return comes from the table of settings, so a message may show it.
  */
-import { editDistance, nearest } from '@quorate/api/common/nearest';
+import { editDistance, nearest } from '@quorate/api/common';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
 
 /** A secret has a second variable, which names a file. Container platforms and systemd hand out secrets as files. */

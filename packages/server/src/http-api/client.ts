@@ -2,7 +2,7 @@
 
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { REFUSAL_TRAILER, retryAfterMsOf } from '@quorate/proto/refusals';
 import { asciiHost } from '@quorate/transport/tcp';
 import { HTTPS_ONLY_TEXT } from '../common/https-only.js';

@@ -8,7 +8,7 @@
  *
  * A member that is still starting is alive but not ready.
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { Member, ReadOptions } from '@quorate/replica';
 import type { DiskHang } from '@quorate/replica/serving';
 import { text, textError } from '../listen/responses.js';

@@ -2,7 +2,7 @@
  * Reads the settings again while a server runs, and applies those that need no restart. A reload is all or nothing: one wrong value
  * leaves every setting as it is.
  */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { Logger } from 'pino';
 import type { ConfigResult } from '../config/parse.js';
 import { type Config, LIVE_KEYS, type Setting, type SettingKey, settingKeys, settings } from '../config/settings.js';

@@ -1,7 +1,7 @@
 /** Calls counts() of each listed queue for the scrapes. The reads use this member's own state, so they need no worker and no quorum. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
-import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
+import { QUEUES_PREFIX, queueIn } from '@quorate/api/internal';
 import { within } from '@quorate/io/node';
 import type { MessageInit, TxnRequest } from '@quorate/proto';
 import type { Member, ServedDoor } from '@quorate/replica';
@@ -83,7 +83,7 @@ export class QueueSampler {
  * megabyte, so a long one is not even copied.
  */
 async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
-  const { key, rangeEnd } = keyRangeOf(prefixInterval(PREFIX));
+  const { key, rangeEnd } = keyRangeOf(prefixInterval(QUEUES_PREFIX));
   const walk = door
     .store()
     .walkRange(
@@ -97,7 +97,7 @@ async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly st
         walk.keep(true);
         await nextTurn();
       }
-      if (!walk.step() || walk.keyBytes > PREFIX.length + NAME_BYTES_MAX + 1) continue;
+      if (!walk.step() || walk.keyBytes > QUEUES_PREFIX.length + NAME_BYTES_MAX + 1) continue;
       const name = queueIn(Buffer.from(walk.key, 'latin1'));
       if (name !== undefined) names.push(name);
     }

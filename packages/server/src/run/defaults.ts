@@ -1,6 +1,6 @@
 /** The default modules of a server. Load this file on demand, because it imports the whole member. */
 import { createServer } from 'node:net';
-import { isObject } from '@quorate/api/arguments/index';
+import { isObject } from '@quorate/api/arguments';
 import { type JoinResult, type Member, type OpenOptions, open, openStandalone } from '@quorate/replica';
 import { invalidArgument } from '@quorate/replica/starting';
 import type { Config } from '../config/settings.js';

@@ -6,7 +6,7 @@
  * of @quorate/replica decides whether to create the cluster.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
-import { backoffMs, jittered } from '@quorate/api/common/backoff';
+import { backoffMs, jittered } from '@quorate/api/common';
 import {
   type BackupAnswer,
   type BootstrapPlan,

@@ -1,6 +1,6 @@
 /** Manages a running server's certificates for the client port, the peer port and outgoing HTTP requests to other members. */
 import path from 'node:path';
-import { anchorOf } from '@quorate/api/node/tls-files';
+import { anchorOf } from '@quorate/api/tls-files';
 import type { TlsOptions } from '@quorate/io';
 import {
   authoritiesOf,

@@ -2,8 +2,8 @@
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Store } from '@quorate/api';
-import { Checks, isObject, type Table } from '@quorate/api/arguments/index';
-import { invalid } from '@quorate/api/common/errors';
+import { Checks, isObject, type Table } from '@quorate/api/arguments';
+import { invalid } from '@quorate/api/common';
 import type { Member } from '@quorate/replica';
 import { SOCKET_ENDPOINT } from '../common/shared-socket.js';
 import { hostList } from '../config/kinds.js';

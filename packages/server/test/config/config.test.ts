@@ -1,7 +1,7 @@
 /** Tests the configuration: source precedence, every value type, every error, and both output formats. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { editDistance, nearest } from '@quorate/api/common/nearest';
+import { editDistance, nearest } from '@quorate/api/common';
 import * as fc from 'fast-check';
 import { backupOptions } from '../../src/config/backup-settings.js';
 import { formatDurationMs, parseDurationMs } from '../../src/config/duration.js';

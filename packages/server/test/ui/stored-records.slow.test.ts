@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { storedTimesAfter } from '@quorate/api/recipes/times';
+import { storedTimesAfter } from '@quorate/api/cron';
 import { Store } from '@quorate/store';
 import { runPage } from '@quorate/testkit/servers/page-calls';
 

@@ -5,7 +5,7 @@
 
 import { readFileSync } from 'node:fs';
 import { type ParseArgsConfig, parseArgs } from 'node:util';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { backupScenarioOf, runBackups } from '../backups/run.js';
 import { type JudgedHistory, judgeHistory, readHistory } from '../checks/history-file.js';
 import { RECIPE_NAMES, type RecipeName, recipeScenarioOf, runRecipe } from '../recipes/run.js';

@@ -112,7 +112,7 @@ export async function runCrew(
   pace?: FaultPace,
 ): Promise<RunResult> {
   // Preload the module that the schedule recipe imports lazily. An import during the run would take real time.
-  await import('@quorate/api/recipes/times');
+  await import('@quorate/api/cron');
   return await runWithGuests(options, scenario, (world) => new Processes(world, makeCrew, pace));
 }
 

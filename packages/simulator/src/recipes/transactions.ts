@@ -8,7 +8,7 @@
  * that lags or is cut off.
  */
 import type { KeyValue, Store, Tx } from '@quorate/api';
-import { muteSlips } from '@quorate/api/recipes/transact/slips';
+import { muteSlips } from '@quorate/api/internal';
 import type { Store as StoreState } from '@quorate/store';
 import { require } from '../checks/violation.js';
 import type { Crew, ProgramEnvironment } from './crew.js';

@@ -6,7 +6,7 @@
  *   route deposed   a write goes to a leader after a response has shown a later term
  *   route stalled   a write still waits at a member that the home has long ceased to name as its leader
  */
-import { type FoundLeader, LeaderRoute } from '@quorate/api/store/leader-route';
+import { type FoundLeader, LeaderRoute } from '@quorate/api/internal';
 import { encodeCommand, putOf } from '@quorate/store';
 import { Violation } from '../../src/checks/violation.js';
 import { ProcessClock } from '../../src/recipes/process-clock.js';

@@ -4,8 +4,8 @@
  *
  * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/src/maintenance/reservations.ts).
  *
- * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop (core/applier.ts) and
- * triggers snapshots (core/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
+ * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop (core/src/applier.ts) and
+ * triggers snapshots (core/src/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.
  *
  * Work is measured in bytes, so that it can be added to the size of the log. One byte of work takes roughly as long as replaying one byte
  * of small puts.

@@ -24,7 +24,7 @@
  */
 
 import type { Socket } from 'node:net';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import type { Channel, PeerAddress, RandomStream, Tracer } from '@quorate/io';
 import { forget, later } from '@quorate/io/node';
 import type { Platform } from '@quorate/store';

@@ -1,6 +1,6 @@
 /** Creates the plain TCP sockets between members. See tcp/tls-sockets.ts for the TLS equivalent. */
 import { connect, createServer, isIP, type LookupFunction, type Server, type Socket } from 'node:net';
-import { sharedLookup } from '@quorate/api/node/lookups';
+import { sharedLookup } from '@quorate/api/lookups';
 import { next } from '@quorate/io/node';
 import type { JoinToken } from './join-token.js';
 import { type Listening, listenAtHost } from './listen.js';

@@ -13,7 +13,7 @@ import { unwatched } from '../../store/boundary.js';
 import { op, when } from '../../store/operations.js';
 import { commit } from '../reserve.js';
 
-export const PREFIX = 'quorate/queues/';
+export const QUEUES_PREFIX = 'quorate/queues/';
 /** Time in milliseconds after which a process writes a key again, because another process may have destroyed the queue. */
 const AGAIN_MS = 60_000;
 /** Time in milliseconds until the next write after the store has denied one. Each denial adds a line to the audit log. */
@@ -56,14 +56,14 @@ export function unregistering(store: BasicStore, name: string): Operation {
 
 export async function queues(store: BasicStore, options?: QueuesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('queues', options, QUEUES);
-  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  const { keyValues } = await store.kv.range({ prefix: QUEUES_PREFIX + prefix, keysOnly: true, ...call });
   return keyValues.flatMap(({ key }) => queueIn(key) ?? []).toSorted();
 }
 
 /** Returns the name in a key of the list, or undefined if no queue can have written the key. */
 export function queueIn(key: Uint8Array): string | undefined {
   const text = wholeTextOf(key);
-  return text?.endsWith('/') === true ? text.slice(PREFIX.length, -1) || undefined : undefined;
+  return text?.endsWith('/') === true ? text.slice(QUEUES_PREFIX.length, -1) || undefined : undefined;
 }
 
 /** Returns a listed queue whose keys begin with one of the prefixes, if there is one and the user may read the list. */
@@ -84,5 +84,5 @@ export async function queueBelow(
 
 /** The key ends with a slash, so that it has the permissions of the queue's own keys. */
 function keyOf(name: string): string {
-  return `${PREFIX}${name}/`;
+  return `${QUEUES_PREFIX}${name}/`;
 }

@@ -16,7 +16,7 @@ import {
   type EndedRun,
   keysOf,
   nameIn,
-  PREFIX,
+  SCHEDULES_PREFIX,
   type ScheduleKeys,
   type ScheduleProcess,
   type StartedRun,
@@ -59,7 +59,7 @@ export interface ScheduleStatus {
 
 export async function schedules(store: BasicStore, options?: SchedulesOptions): Promise<readonly string[]> {
   const { prefix = '', ...call } = checks.optionsOf('schedules', options, SCHEDULES);
-  const { keyValues } = await store.kv.range({ prefix: PREFIX + prefix, keysOnly: true, ...call });
+  const { keyValues } = await store.kv.range({ prefix: SCHEDULES_PREFIX + prefix, keysOnly: true, ...call });
   return [...new Set(keyValues.flatMap(({ key }) => nameIn(key) ?? []))].toSorted();
 }
 

@@ -24,7 +24,7 @@ import { op, when } from '../../store/operations.js';
 import { queueOf } from '../wait-queue.js';
 
 /** Key prefix, so that a schedule does not collide with a lock of the same name. */
-export const PREFIX = 'quorate/schedules/';
+export const SCHEDULES_PREFIX = 'quorate/schedules/';
 
 /** A run that has begun. Times are milliseconds since 1970, by the clock of the process that wrote them. */
 export interface StartedRun {
@@ -78,7 +78,7 @@ export function keysOf(
     string
   >
 > {
-  const prefix = `${PREFIX}${name}/`;
+  const prefix = `${SCHEDULES_PREFIX}${name}/`;
   const own = `${prefix}.schedule/`;
   return {
     prefix,
@@ -97,7 +97,7 @@ export function keysOf(
 
 /** Returns the schedule's name if the key is its `last` or `settings` key. */
 export function nameIn(key: Uint8Array): string | undefined {
-  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(wholeTextOf(key)?.slice(PREFIX.length) ?? '')?.[1];
+  return /^([^]+)\/(?:last|\.schedule\/settings)$/.exec(wholeTextOf(key)?.slice(SCHEDULES_PREFIX.length) ?? '')?.[1];
 }
 
 /** Number of ended runs that are kept. */

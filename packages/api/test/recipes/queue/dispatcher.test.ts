@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { Store } from '@quorate/api';
-import type { Applicant } from '@quorate/api/store/backend';
 import { type TestStore, testStore } from '@quorate/replica/test-store';
+import type { Applicant } from '../../../src/store/backend.js';
 import { clientOf, PLACES, wait } from './fleet.js';
 
 test('sixteen idle workers take turns, and make two writes for a job between them', async (t) => {

@@ -1,8 +1,8 @@
 /** Processes of a test store whose workers share a dispatcher, as the clients of one member do. */
 import { Store } from '@quorate/api';
-import { dispatchHere } from '@quorate/api/recipes/queue/dispatch/dispatcher';
-import type { Applicant, Backend } from '@quorate/api/store/backend';
 import type { TestStore } from '@quorate/replica/test-store';
+import { dispatchHere } from '../../../src/recipes/queue/dispatch/dispatcher.js';
+import type { Applicant, Backend } from '../../../src/store/backend.js';
 
 export function wait(store: Store, delayMs: number): Promise<void> {
   return new Promise((resolve) => void store.clock.after(delayMs, resolve));

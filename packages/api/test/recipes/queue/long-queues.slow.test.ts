@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { type TestContext, test } from 'node:test';
 import { JobError, op, Store } from '@quorate/api';
-import { Backlog } from '@quorate/api/recipes/queue/dispatch/backlog';
 import { testStore } from '@quorate/replica/test-store';
 import { waitUntil } from '@quorate/testkit';
+import { Backlog } from '../../../src/recipes/queue/dispatch/backlog.js';
 import { PAGE_JOBS, shortenPages } from './short-pages.js';
 
 shortenPages();

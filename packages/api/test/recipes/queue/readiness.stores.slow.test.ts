@@ -1,10 +1,10 @@
 /** Tests the ready jobs of counts() at every kind of store. */
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { QueueKeys } from '@quorate/api/recipes/queue/keys';
-import { QueueReader } from '@quorate/api/recipes/queue/reader';
 import { connect } from '@quorate/client';
 import { QUORATE_ETCD } from '@quorate/testkit';
+import { QueueKeys } from '../../../src/recipes/queue/keys.js';
+import { QueueReader } from '../../../src/recipes/queue/reader.js';
 import { addUser, openClients, STORES } from '../../stores.js';
 
 const delayMs = 3_600_000;

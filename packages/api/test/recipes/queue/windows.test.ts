@@ -2,9 +2,9 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { JobState } from '@quorate/api';
-import { QueueKeys } from '@quorate/api/recipes/queue/keys';
-import { windowOf } from '@quorate/api/recipes/queue/windows';
 import { testStore } from '@quorate/replica/test-store';
+import { QueueKeys } from '../../../src/recipes/queue/keys.js';
+import { windowOf } from '../../../src/recipes/queue/windows.js';
 
 test('windows of any size find each job of a state once', async () => {
   const store = testStore();

@@ -1,6 +1,6 @@
 /** Validates the `auth` option of open(). Error messages omit any value that may contain a password. */
 
-import { type Check, isObject } from '@quorate/api/arguments/index';
+import { type Check, isObject } from '@quorate/api/arguments';
 import type { PermissionType } from '@quorate/store';
 import { clusterPermissionOf } from '@quorate/store/auth/cluster-permissions';
 import type { Bytes } from '../interface/api.js';

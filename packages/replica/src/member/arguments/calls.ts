@@ -1,6 +1,6 @@
 /** Validators for the options that a member's methods accept. */
 
-import type { Shape } from '@quorate/api/arguments/index';
+import type { Shape } from '@quorate/api/arguments';
 import type { Limits, ReadOptions } from '../interface/api.js';
 import { checks } from './kinds.js';
 

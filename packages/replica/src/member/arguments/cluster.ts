@@ -1,7 +1,7 @@
 /** Validates the arguments of `member.cluster`. Addresses, URLs and the safety of a change are checked later by the leader. */
 
-import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
-import { showCallers } from '@quorate/api/common/stacks';
+import { type Check, isObject, type Shape } from '@quorate/api/arguments';
+import { showCallers } from '@quorate/api/common';
 import { type CheckStatus, overlongField } from '@quorate/core';
 import type {
   AddByUrls,

@@ -3,8 +3,8 @@
  * A field may be omitted if its type allows `false` or undefined.
  */
 
-import { type Check, isObject, type Shape } from '@quorate/api/arguments/index';
-import { messageOf } from '@quorate/api/common/errors';
+import { type Check, isObject, type Shape } from '@quorate/api/arguments';
+import { messageOf } from '@quorate/api/common';
 import { nodePlatform } from '@quorate/io/node';
 import type { CounterBounds } from '@quorate/proto/counter-bounds';
 import {

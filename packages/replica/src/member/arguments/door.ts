@@ -4,7 +4,7 @@
  * A method reports invalid arguments to its callback. If the method has no callback, it throws instead.
  */
 
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { COMMAND_BYTES_MAX, commandTooLarge, type Failure, failure, type Result } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
 import {

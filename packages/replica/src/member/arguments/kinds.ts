@@ -1,5 +1,5 @@
 /** The member's argument checks, which throw a QuorateError `invalid-argument`. */
-import { type Check, Checks } from '@quorate/api/arguments/index';
+import { type Check, Checks } from '@quorate/api/arguments';
 import { DIRECTORY_FULL_BYTES, NAME_CHARS_MAX, URLS_MAX } from '@quorate/core';
 import { ADDRESS_CHARS_MAX } from '@quorate/transport/wire';
 import { QuorateError } from '../interface/api.js';

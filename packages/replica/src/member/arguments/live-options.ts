@@ -1,5 +1,5 @@
 /** The options of open() that can change while a member runs. */
-import type { Shape } from '@quorate/api/arguments/index';
+import type { Shape } from '@quorate/api/arguments';
 import type { StoreLimits } from '@quorate/core';
 import { checks } from './kinds.js';
 import { historyBytesWithin, memoryThere, quotaOptions, userLeasesWithin } from './memory-quota.js';

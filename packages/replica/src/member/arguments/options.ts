@@ -1,6 +1,6 @@
 /** The options of open(): units, defaults and checks. */
 
-import type { Check, Shape } from '@quorate/api/arguments/index';
+import type { Check, Shape } from '@quorate/api/arguments';
 import type { BackupOptions } from '@quorate/backup/options';
 import { CHECK_INTERVAL_MS, LEARNERS_MAX, type QuotaOptions, SNAPSHOT_LOG_BYTES_MIN } from '@quorate/core';
 import type { TlsOptions, Trace } from '@quorate/io';

@@ -1,5 +1,5 @@
 /** The options of open() for a member's repair, and for the check of its files. */
-import type { Shape } from '@quorate/api/arguments/index';
+import type { Shape } from '@quorate/api/arguments';
 import { checks } from './kinds.js';
 
 export interface RepairTuning {

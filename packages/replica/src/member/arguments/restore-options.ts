@@ -1,6 +1,6 @@
 /** Validates the options of restore() and builds a restore plan, before anything is written. */
 
-import { type Check, isObject } from '@quorate/api/arguments/index';
+import { type Check, isObject } from '@quorate/api/arguments';
 import { Directory, type RecordedMember } from '@quorate/core';
 import { parseAddress } from '@quorate/transport/tcp';
 import { SEGMENT_BYTES_DEFAULT } from '@quorate/wal';

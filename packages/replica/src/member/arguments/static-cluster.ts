@@ -3,7 +3,7 @@
  * See core/src/boot/listed-start.ts for how they bootstrap the cluster.
  */
 
-import type { Check } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments';
 import { orderedPeerUrls } from '@quorate/core';
 import { checks, invalidArgument, memberName, requireMembersFit, urls } from './kinds.js';
 import { idsOf, type StaticIds } from './member-ids.js';

@@ -6,7 +6,7 @@
  */
 
 import { setTimeout as delay } from 'node:timers/promises';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import {
   type Archive,
   ArchiveError,

@@ -1,5 +1,5 @@
 /** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import {
   ContinuousBackup,
   type ContinuousBackupOptions,

@@ -1,7 +1,7 @@
 /** Helpers for work on a data directory. */
 
 import { randomInt } from 'node:crypto';
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import type { DiskDone } from '@quorate/io';
 import { QuorateError } from './api.js';
 

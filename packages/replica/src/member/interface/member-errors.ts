@@ -1,5 +1,5 @@
 /** Turns failures and errors from inside a member into QuorateErrors. */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import { EscapedError, type Failure, type HaltReason, type Result, StartRefused } from '@quorate/core';
 import { DiskError } from '@quorate/io';
 import { LostEntriesError } from '@quorate/raft';

@@ -7,7 +7,7 @@
  */
 
 import { readdir } from 'node:fs';
-import { backoffMs } from '@quorate/api/common/backoff';
+import { backoffMs } from '@quorate/api/common';
 import { isFormerState, type Replica } from '@quorate/core';
 import { DiskError, type Ownership, type Tracer } from '@quorate/io';
 import { forget, later, systemCalendar } from '@quorate/io/node';

@@ -2,8 +2,7 @@
  * Asks the other members for a new id (core/src/members/replacement.ts). The request goes to their peer ports, with this member's certificate
  * or join token, because that is the one way that every member has: many have no join address, and embedded ones have no HTTP.
  */
-import { backoffMs } from '@quorate/api/common/backoff';
-import { messageOf } from '@quorate/api/common/errors';
+import { backoffMs, messageOf } from '@quorate/api/common';
 import {
   type AdminAnswer,
   decodeAnswer,

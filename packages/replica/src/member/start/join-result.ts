@@ -1,6 +1,6 @@
 /** Validates the result of the user's `join` callback, which could be anything: an unrelated reply, an error page or undefined. */
 
-import { isObject } from '@quorate/api/arguments/index';
+import { isObject } from '@quorate/api/arguments';
 import type { BootstrapList, JoinAnswer } from '@quorate/core';
 import { checks } from '../arguments/kinds.js';
 import { type StaticCluster, staticCluster, staticIds } from '../arguments/static-cluster.js';

@@ -1,5 +1,5 @@
 /** Performs the I/O for a member's boot steps (core/src/boot/boot.ts): disk operations, the `join` callback, peer queries and the backup. */
-import { messageOf } from '@quorate/api/common/errors';
+import { messageOf } from '@quorate/api/common';
 import {
   type BackupAnswer,
   type BootAnswer,

@@ -11,9 +11,7 @@ import {
   type WatchBatch,
   type WatchSettings,
 } from '@quorate/api';
-import { Dispatcher } from '@quorate/api/recipes/queue/dispatch/dispatcher';
-import type { Applicant } from '@quorate/api/store/backend';
-import { BasicStore } from '@quorate/api/store/basic-store';
+import { type Applicant, BasicStore, Dispatcher } from '@quorate/api/internal';
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { ServedDoor } from '@quorate/replica';
 import { MemberBackend, ownerDoor, ownStoreOf } from '@quorate/replica/serving';

@@ -1,5 +1,5 @@
 /** Implements Quorate's own Queue service. Each stream connects one worker with its queue's dispatcher. */
-import type { Ask } from '@quorate/api/store/backend';
+import type { Ask } from '@quorate/api/internal';
 import { type DispatchRequest, type DispatchResponse, GRPC_CODES, SERVICES } from '@quorate/proto';
 import { etcdFailure, invalidArgument } from '../common/errors.js';
 import { whenLeaderless } from '../common/leaderless.js';

@@ -5,7 +5,7 @@
  * anything, and each such change gets a line in the audit log.
  */
 import type { Store } from '@quorate/api';
-import type { Shape } from '@quorate/api/arguments/index';
+import type { Shape } from '@quorate/api/arguments';
 import type { Cluster, UserDoor } from '@quorate/replica';
 import type { Demand } from '@quorate/store';
 import { checks } from './arguments.js';

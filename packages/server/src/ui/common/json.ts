@@ -1,4 +1,4 @@
-import { outlineOf } from '@quorate/api/common/records';
+import { outlineOf } from '@quorate/api/common';
 import { invalid } from './errors.js';
 
 /** Counts the parts before it parses, because each `{}` of two bytes takes 60 bytes of the heap. */

@@ -1,5 +1,5 @@
 /** The calls that read keys: folders, their sizes, search, and one key. */
-import type { Check } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments';
 import { NO_LEASE, rangeOf } from '@quorate/store';
 import { countBelow, listChildren, measureFolders } from '@quorate/store/browse/folders';
 import { search } from '@quorate/store/browse/search';

@@ -1,5 +1,5 @@
 /** The order of a restore: that of the keys, except within a queue's group (api's recipes/queue/copying.ts). */
-import { groupPrefixOf, inGroupOrder } from '@quorate/api/recipes/queue/copying';
+import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import type { Key } from '@quorate/store';
 import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';
 import type { Sliced } from '@quorate/store/browse/view';

@@ -5,7 +5,7 @@
  * revision. So it never overwrites a change that the visitor has not seen. Differences that do not fit into one transaction take several
  * steps, each with a call of its own (restore-steps.ts).
  */
-import { dueMsOf, ttlMsUntil } from '@quorate/api/recipes/queue/copying';
+import { dueMsOf, ttlMsUntil } from '@quorate/api/internal';
 import { updateOf } from '@quorate/replica/serving';
 import { type Key, NO_LEASE, type Operation, putOf } from '@quorate/store';
 import { type Difference, type DifferenceVisitor, visitDifferences } from '@quorate/store/browse/changes';

@@ -1,5 +1,5 @@
 /** The calls about users and roles. As in etcd's API, a visitor without the root role sees only itself and its own roles. */
-import type { Check } from '@quorate/api/arguments/index';
+import type { Check } from '@quorate/api/arguments';
 import { type User as Account, type AuthState, ROOT, type Store } from '@quorate/store';
 import type { Role, User, UsersCalls } from '@quorate/ui/protocol/users';
 import type { NamesRequest, Paged } from '@quorate/ui/protocol/work';

@@ -1,7 +1,6 @@
 /** The calls about queues, schedules, locks and leases. */
-import type { Check } from '@quorate/api/arguments/index';
-import { JOB_STATES } from '@quorate/api/recipes/queue/inspection';
-import { GROUP_LENGTH_MAX, isGroup } from '@quorate/api/recipes/queue/keys';
+import type { Check } from '@quorate/api/arguments';
+import { GROUP_LENGTH_MAX, isGroup, JOB_STATES } from '@quorate/api/internal';
 import type { LeaseId } from '@quorate/store';
 import type { Nothing } from '@quorate/ui/protocol/common';
 import type { WorkCalls } from '@quorate/ui/protocol/work';

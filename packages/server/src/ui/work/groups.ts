@@ -1,7 +1,6 @@
 /** Finds a queue's largest groups. A group costs a few lookups, however many jobs it has. */
 import type { Store } from '@quorate/api';
-import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
-import { isGroup, QueueKeys } from '@quorate/api/recipes/queue/keys';
+import { idsInLine, isGroup, QueueKeys } from '@quorate/api/internal';
 import { BYTES_PER_WORK, SEEK_WORK } from '@quorate/store/browse/view';
 import { prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { JobGroup, LargestGroups } from '@quorate/ui/protocol/work';

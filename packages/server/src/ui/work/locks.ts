@@ -2,7 +2,7 @@
  * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each place in a line is a key
  * `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds all places, however many other keys there are.
  */
-import { participantIn } from '@quorate/api/recipes/participant';
+import { participantIn } from '@quorate/api/internal';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
 import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
 import type { Interval } from '@quorate/store/keyspace/key-ranges';

@@ -1,10 +1,15 @@
 /** Retries or removes many jobs, a part in each call. Jobs after `seenRevision` stay, so the work ends even if retried jobs fail again. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { op, type Store, when } from '@quorate/api';
-import { changeInOrder } from '@quorate/api/recipes/queue/copying';
-import { type JobState, jobOf } from '@quorate/api/recipes/queue/inspection';
-import { QueueKeys, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
-import { type JobWindow, windowOf } from '@quorate/api/recipes/queue/windows';
+import {
+  changeInOrder,
+  type JobState,
+  type JobWindow,
+  jobOf,
+  QueueKeys,
+  unparsedJobIn,
+  windowOf,
+} from '@quorate/api/internal';
 import type { WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { boundedStore } from './bounded-store.js';

@@ -1,6 +1,6 @@
 /** Cuts lists of names into pages, and finds the names of the queues and schedules that the visitor may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import type { Shape } from '@quorate/api/arguments/index';
+import type { Shape } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
 import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { type Interval, keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';

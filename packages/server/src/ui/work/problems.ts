@@ -1,8 +1,15 @@
 /** Finds failed jobs and missed runs for the overview. A sound queue or schedule costs a few lookups, however many jobs it has. */
-import { recordIn } from '@quorate/api/common/records';
-import { QueueKeys } from '@quorate/api/recipes/queue/keys';
-import { PREFIX as QUEUES, queueIn } from '@quorate/api/recipes/queue/registry';
-import { isMissed, keysOf, nameIn, runsOf, PREFIX as SCHEDULES } from '@quorate/api/recipes/schedule/state';
+import { recordIn } from '@quorate/api/common';
+import {
+  isMissed,
+  keysOf,
+  nameIn,
+  QUEUES_PREFIX,
+  QueueKeys,
+  queueIn,
+  runsOf,
+  SCHEDULES_PREFIX,
+} from '@quorate/api/internal';
 import { rangeOf } from '@quorate/store';
 import { BYTES_PER_WORK } from '@quorate/store/browse/view';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
@@ -52,7 +59,7 @@ export function countBelow({ door }: PageCallContext, prefix: string): number {
 async function failedJobsOf(context: PageCallContext): Promise<Omit<WorkProblems, 'schedules'>> {
   const queues = new Tally();
   let failedJobs = 0;
-  queues.isMore = await visitKeys(context, QUEUES, (key) => {
+  queues.isMore = await visitKeys(context, QUEUES_PREFIX, (key) => {
     const name = queueIn(key);
     if (name === undefined) return;
     const keys = new QueueKeys(name);
@@ -67,7 +74,7 @@ async function failedJobsOf(context: PageCallContext): Promise<Omit<WorkProblems
 async function missedRunsOf(context: PageCallContext): Promise<Affected> {
   const schedules = new Tally();
   const deserted: string[] = [];
-  const isCut = await visitKeys(context, SCHEDULES, (key) => {
+  const isCut = await visitKeys(context, SCHEDULES_PREFIX, (key) => {
     const name = nameIn(key);
     if (name === undefined) return;
     const keys = keysOf(name);

@@ -1,13 +1,21 @@
 /** Reads queues and their jobs. No read costs more in a long queue than in one of SORTED_MAX jobs. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Store } from '@quorate/api';
-import { clipped } from '@quorate/api/common/records';
-import { idsInLine } from '@quorate/api/recipes/queue/group-jobs';
-import { idsOf, stateCountsOf, jobOf as storedJobOf, workerRecordsOf } from '@quorate/api/recipes/queue/inspection';
-import { QueueKeys, type StoredJob, unparsedJobIn } from '@quorate/api/recipes/queue/keys';
-import { isAgeSampled } from '@quorate/api/recipes/queue/readiness';
-import { PREFIX, queueIn } from '@quorate/api/recipes/queue/registry';
-import { windowOf } from '@quorate/api/recipes/queue/windows';
+import { clipped } from '@quorate/api/common';
+import {
+  idsInLine,
+  idsOf,
+  isAgeSampled,
+  QUEUES_PREFIX,
+  QueueKeys,
+  queueIn,
+  type StoredJob,
+  stateCountsOf,
+  jobOf as storedJobOf,
+  unparsedJobIn,
+  windowOf,
+  workerRecordsOf,
+} from '@quorate/api/internal';
 import type { Job, JobText, NamesRequest, Paged, QueueRow, WorkCalls, Worker } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { conflict, notFound } from '../common/errors.js';
@@ -54,7 +62,7 @@ function badRowOf(name: string, problem: string): QueueRow {
 export function listQueues(request: NamesRequest, context: PageCallContext): Promise<Paged<QueueRow>> {
   const store = boundedStore(context, READ_BYTES_MAX);
   return listRows(request, context, {
-    prefix: PREFIX,
+    prefix: QUEUES_PREFIX,
     nameIn: queueIn,
     homeOf: (name) => new QueueKeys(name).prefix,
     together: 5,

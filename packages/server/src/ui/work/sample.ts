@@ -3,7 +3,7 @@
  * holders of locks, so retrying a job or triggering a schedule works too.
  */
 import { linked, onAbort, op, type Store, StoreError, when } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
+import { pause } from '@quorate/api/common';
 import { CHANGES, FIRST_VALUES } from './sample-keys.js';
 
 const ROOT = 'shop/';

@@ -1,5 +1,5 @@
 /** Reads and changes schedules. */
-import { keysOf, nameIn, PREFIX } from '@quorate/api/recipes/schedule/state';
+import { keysOf, nameIn, SCHEDULES_PREFIX } from '@quorate/api/internal';
 import type { NamesRequest, Paged, Schedule, WorkCalls } from '@quorate/ui/protocol/work';
 import type { PageCallContext } from '../common/call.js';
 import { notFound } from '../common/errors.js';
@@ -19,7 +19,7 @@ export function listSchedules(request: NamesRequest, context: PageCallContext): 
   const { door, signal } = context;
   const store = boundedStore(context, SCHEDULE_BYTES_MAX);
   return listRows<Schedule>(request, context, {
-    prefix: PREFIX,
+    prefix: SCHEDULES_PREFIX,
     nameIn: (key) => {
       const name = nameIn(key);
       if (name === undefined || !key.toString('latin1').endsWith('/last')) return name;

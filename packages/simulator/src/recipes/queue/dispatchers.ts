@@ -3,9 +3,8 @@
  * restarts. A killed worker's stream stays open, as it does when a machine loses power.
  */
 import { Store } from '@quorate/api';
-import { onAbort } from '@quorate/api/common/signals';
-import { dispatchHere } from '@quorate/api/recipes/queue/dispatch/dispatcher';
-import type { Applicant } from '@quorate/api/store/backend';
+import { onAbort } from '@quorate/api/common';
+import { type Applicant, dispatchHere } from '@quorate/api/internal';
 import type { TestStore } from '@quorate/replica/test-store';
 import type { ProgramEnvironment } from '../crew.js';
 

@@ -3,8 +3,8 @@
  * for which tenants compete (tenants.ts). ledger.ts and fairness.ts have the rules.
  */
 import { type Job, JobError, type JobHandler, type NewJob, op, type QueueOptions, type Store } from '@quorate/api';
-import { pause } from '@quorate/api/common/clock';
-import { persist } from '@quorate/api/recipes/retry';
+import { pause } from '@quorate/api/common';
+import { persist } from '@quorate/api/internal';
 import { require } from '../../checks/violation.js';
 import type { Crew, ProgramEnvironment } from '../crew.js';
 import { Holders } from '../judges.js';

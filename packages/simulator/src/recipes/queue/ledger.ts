@@ -9,7 +9,7 @@
  *   rate limit      no period has more claims than the limit allows [J6]
  *   attempt         an attempt counts only if its handler has failed, or its process was disrupted (troubles.ts) [J7]
  */
-import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/recipes/queue/keys';
+import { jobIn, QueueKeys, type StoredJob } from '@quorate/api/internal';
 import type { KeyValue, StoreEvent, Store as StoreState } from '@quorate/store';
 import { require } from '../../checks/violation.js';
 import { entriesOf } from '../judges.js';

@@ -3,7 +3,7 @@
  * one that is paused or cut off. A deploy is not a disruption, and neither is a single failed call that the worker has time to retry.
  */
 import { Store, StoreError } from '@quorate/api';
-import { onAbort } from '@quorate/api/common/signals';
+import { onAbort } from '@quorate/api/common';
 import type { ProgramEnvironment } from '../crew.js';
 
 /** A call that takes more milliseconds than this counts as a disruption. */

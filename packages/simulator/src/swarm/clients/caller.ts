@@ -10,9 +10,16 @@ import {
   GRPC_CODES,
   outcomeOf,
   sessionLostMessage,
-} from '@quorate/api/common/call-failures';
-import { type NumberedWrite, Numbering, type Setback } from '@quorate/api/store/numbering';
-import { type CallFacts, decide, mayLeave, setbackOf } from '@quorate/api/store/retries';
+} from '@quorate/api/common';
+import {
+  type CallFacts,
+  decide,
+  mayLeave,
+  type NumberedWrite,
+  Numbering,
+  type Setback,
+  setbackOf,
+} from '@quorate/api/internal';
 import type { Failure, Result } from '@quorate/core';
 import { type Command, encodeCommand, type Response, ROOT, type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
