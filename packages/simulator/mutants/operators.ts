@@ -1,5 +1,5 @@
 /** Mutants that are exposed only when an operator starts, moves, wipes or copies members in unexpected ways. */
-import { cliTest, coreTest, inCore, inIo, inReplica, ioTest, type Mutant } from './mutant.js';
+import { cliTest, coreTest, inCore, inIo, inReplica, inTransport, ioTest, type Mutant } from './mutant.js';
 
 const foundInDeployments = {
   bug: 'own',
@@ -113,6 +113,6 @@ export const operators: readonly Mutant[] = [
     ...foundInDeployments,
     name: 'two-restores-mix',
     planted: 'restores: members from two restores of one backup accept each other',
-    edits: [inCore('members/directory-marks', 'other.mark !== mark', 'false')],
+    edits: [inTransport('wire/directory-ids', 'other.mark !== mark', 'false')],
   },
 ];
