@@ -30,7 +30,7 @@ const ORDER: Readonly<Record<string, string>> = {
   io: 'interfaces ownership system passwords disk tls virtual .',
   wal: 'format .',
   transport: 'wire tcp virtual',
-  core: 'common members state requests timing maintenance snapshots checks boot .',
+  core: 'common members state requests timing versions time admission compaction snapshots checks boot .',
   backup: 'common bucket format read open.ts retention.ts etcd-conversion rebuild upload .',
   replica:
     'member/interface member/arguments member/start member/backup member/repair member member/lasting embedded .',

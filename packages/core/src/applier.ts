@@ -9,13 +9,13 @@ import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
 import { carriesTime } from '@quorate/store';
 import { appliedInDoubt, type Failure, tooManyResults } from './common/failure.js';
-import type { ClusterTime } from './maintenance/cluster-time.js';
+import { dateIn } from './common/log-entries.js';
 import { PUBLICATION_TAG } from './members/directory.js';
 import type { Requests } from './requests/requests.js';
-import { dateIn } from './state/command-version.js';
 import { count, type ReplicaCounters } from './state/counters.js';
 import type { AppliedCommand, StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
+import type { ClusterTime } from './time/cluster-time.js';
 
 /**
  * Maximum number of watch events to buffer while applying entries. At this limit the events are delivered early, so that their memory can

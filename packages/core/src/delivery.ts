@@ -5,7 +5,6 @@ import type { PeerMessage } from '@quorate/transport/wire';
 import type { MemberChecks } from './checks/checks.js';
 import type { Quarantine } from './checks/quarantine.js';
 import { refuseNonsense, refuseNoSnapshot } from './incoming.js';
-import type { StoreDuties } from './maintenance/store-duties.js';
 import type { Departure } from './members/departure.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
 import type { Peers } from './members/peers.js';
@@ -13,6 +12,7 @@ import type { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { RequestRouter } from './requests/request-router.js';
 import type { Snapshots } from './snapshots/snapshots.js';
+import type { StoreDuties } from './store-tasks.js';
 import type { Leaderless } from './timing/leaderless.js';
 
 export interface Recipients {

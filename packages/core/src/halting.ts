@@ -2,8 +2,8 @@
 import type { MemberId } from '@quorate/raft';
 import type { Quarantine } from './checks/quarantine.js';
 import type { Failure } from './common/failure.js';
-import { isGivenUp, reasonToStop, removed } from './maintenance/stop-conditions.js';
-import type { StoreDuties } from './maintenance/store-duties.js';
+import { isGivenUp, reasonToStop, removed } from './stop-conditions.js';
+import type { StoreDuties } from './store-tasks.js';
 import type { Leaderless } from './timing/leaderless.js';
 import type { Parts } from './wiring.js';
 

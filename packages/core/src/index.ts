@@ -55,11 +55,11 @@ export {
   SNAPSHOT_SLICE_BYTES,
   WATCH_SLICE,
 } from './common/limits.js';
+export { containsCommand, dateIn, encodeRaise, raisedTo } from './common/log-entries.js';
 export { memberIdText } from './common/member-id.js';
 export { type QuotaOptions, type ReplicaOptions, resultsMaxOf, type StoreLimits } from './common/options.js';
+export type { HistoryRoom } from './compaction/history.js';
 export { Driver, type DriverSeams, EscapedError, type HaltReason } from './driver.js';
-export { AHEAD_MS_MAX } from './maintenance/date-entries.js';
-export type { HistoryRoom } from './maintenance/history.js';
 export {
   CHECK_STATUS,
   type CheckedMember,
@@ -102,11 +102,11 @@ export type { ReadDone } from './requests/reads.js';
 export type { CommandWaiter, LongListener } from './requests/requests.js';
 export { isFormerState } from './snapshots/former-state.js';
 export type { ExchangedSnapshots } from './snapshots/snapshots.js';
-export { containsCommand, dateIn, encodeRaise, raisedTo } from './state/command-version.js';
 export { count, LEASE_DOUBLINGS, type ReplicaCounters, zeroCounters } from './state/counters.js';
 export { framedState, type StateEncoder } from './state/framed-state.js';
 export { restoredPosition, restoredState } from './state/restore.js';
 export { FrozenState, StateMachine } from './state/state-machine.js';
 export { encodeHead, StateStream } from './state/state-stream.js';
 export type { CommandKind, Work, WorkListener } from './state/work-meter.js';
+export { AHEAD_MS_MAX } from './time/date-entries.js';
 export { peerChecks, wireDriver } from './wire-driver.js';

@@ -10,10 +10,7 @@ import { Quarantine } from './checks/quarantine.js';
 import type { Failure, Result } from './common/failure.js';
 import { LEARNERS_MAX } from './common/limits.js';
 import type { ReplicaOptions } from './common/options.js';
-import type { ClusterTime } from './maintenance/cluster-time.js';
-import { LeaderDuties } from './maintenance/leader-duties.js';
-import type { LogWindow } from './maintenance/log-window.js';
-import { StoreDuties } from './maintenance/store-duties.js';
+import type { LogWindow } from './compaction/log-window.js';
 import { Departure } from './members/departure.js';
 import type { DirectoryMarks } from './members/directory-marks.js';
 import { provesStart } from './members/peer-view.js';
@@ -22,12 +19,15 @@ import { Priorities } from './members/priorities.js';
 import type { Outbox } from './outbox.js';
 import type { ReplicaOwner, ReplicaSeams } from './owner.js';
 import type { AdminAnswer, AdminOperation } from './requests/admin.js';
+import { LeaderDuties } from './requests/admin-handler.js';
 import type { ReadDone } from './requests/reads.js';
 import { RequestRouter } from './requests/request-router.js';
 import type { Requests } from './requests/requests.js';
 import { Snapshots } from './snapshots/snapshots.js';
 import type { StateMachine } from './state/state-machine.js';
 import type { WorkMeter } from './state/work-meter.js';
+import { StoreDuties } from './store-tasks.js';
+import type { ClusterTime } from './time/cluster-time.js';
 
 /** The components that exist already, and the functions of the main loop. */
 export interface Parts {

@@ -13,7 +13,7 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'unread-watch-fills-the-quota',
     planted: 'history: a watch that is not read keeps four budgets of history, even if they fill the quota',
-    edits: [inCore('maintenance/history', 'freeBytes / 2', 'Infinity')],
+    edits: [inCore('compaction/history', 'freeBytes / 2', 'Infinity')],
   },
   {
     ...found,
@@ -31,6 +31,6 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'pending-writes-are-free',
     planted: 'quota: the leader reserves nothing for the writes that it has proposed and not applied',
-    edits: [inCore('maintenance/store-duties', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
+    edits: [inCore('store-tasks', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
   },
 ];

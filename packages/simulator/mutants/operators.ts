@@ -16,12 +16,12 @@ export const operators: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inCore(
-        'maintenance/stop-conditions',
+        'stop-conditions',
         "return voteResult(config, (id) => !reporters.has(id)) === 'lost';",
         'return reporters.size > 0;',
       ),
     ],
-    test: coreTest('maintenance/stop-conditions'),
+    test: coreTest('stop-conditions'),
   },
   {
     bug: 'own',
@@ -62,7 +62,7 @@ export const operators: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inCore(
-        'maintenance/leader-duties',
+        'requests/admin-handler',
         'this.#add(request, planAdd(this.#view(request), operation.request, this.#newMemberId()));',
         'this.#add(request, (request.plan ??= planAdd(this.#view(request), operation.request, this.#newMemberId())));',
       ),

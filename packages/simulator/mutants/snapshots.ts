@@ -279,7 +279,7 @@ export const snapshots: readonly Mutant[] = [
     kind: 'liveness',
     edits: [
       inRaft('raft', "if (progress.state === 'snapshot' && progress.isActive)", 'if (progress.match < 0)'),
-      inCore('maintenance/log-window', 'Math.min(floorIndex, ', 'Math.min('),
+      inCore('compaction/log-window', 'Math.min(floorIndex, ', 'Math.min('),
     ],
     test: raftTest('transcripts'),
   },

@@ -41,12 +41,12 @@ export const stateMachine: readonly Mutant[] = [
     kind: 'safety',
     edits: [
       inCore(
-        'maintenance/lessor',
+        'time/lease-expiry',
         'nowMs - this.#lastTickMs > STANDSTILL_HEARTBEATS * heartbeatTicks * tickMs',
         'nowMs < 0',
       ),
     ],
-    test: coreTest('maintenance/lessor'),
+    test: coreTest('time/lease-expiry'),
   },
   {
     bug: 'B72',
@@ -144,7 +144,7 @@ export const stateMachine: readonly Mutant[] = [
     name: 'time-lags-by-each-stamp',
     planted: 'cluster time: a leader sets its time back to each stamp of its own when that is applied',
     kind: 'liveness',
-    edits: [inCore('maintenance/cluster-time', 'if (isOwn)\n            return;\n', '')],
-    test: coreTest('maintenance/cluster-time'),
+    edits: [inCore('time/cluster-time', 'if (isOwn)\n            return;\n', '')],
+    test: coreTest('time/cluster-time'),
   },
 ];

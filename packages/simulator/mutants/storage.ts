@@ -75,12 +75,12 @@ export const storage: readonly Mutant[] = [
         'if (true)',
       ),
       inCore(
-        'maintenance/publishing',
+        'requests/address-publisher',
         'else if (!isPublished || known.instance !== instance)',
         'else if (!isPublished || known.instance === "")',
       ),
       inCore(
-        'maintenance/stop-conditions',
+        'stop-conditions',
         "return taken === '' || taken === directoryOfGivenId ?",
         'return taken !== undefined ?',
       ),
@@ -109,7 +109,7 @@ export const storage: readonly Mutant[] = [
         'if (this.#halted)',
       ),
     ],
-    test: coreTest('maintenance/stop-conditions'),
+    test: coreTest('stop-conditions'),
   },
   {
     bug: 'B35',
@@ -117,8 +117,8 @@ export const storage: readonly Mutant[] = [
     planted:
       'stop conditions: whoever has bootstrapped a cluster alone, and again with an empty directory, goes on beside those added since',
     kind: 'liveness',
-    edits: [inCore('maintenance/stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
-    test: coreTest('maintenance/stop-conditions'),
+    edits: [inCore('stop-conditions', 'if (!isStranger(id, self, state))', 'if (id !== self)')],
+    test: coreTest('stop-conditions'),
   },
   {
     bug: 'B35',

@@ -19,9 +19,9 @@ import {
   type WalOptions,
   writeIdentity,
 } from '@quorate/wal';
+import { outgrown } from '../common/log-entries.js';
 import { memberIdText } from '../common/member-id.js';
 import { viewOfNewcomer } from '../members/peer-view.js';
-import { outgrown } from '../state/command-version.js';
 import type { StateMachine } from '../state/state-machine.js';
 import {
   type Booting,

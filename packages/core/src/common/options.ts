@@ -5,7 +5,7 @@ import type { MemberId, RaftConfig } from '@quorate/raft';
 import type { VersionRange } from '@quorate/transport/wire';
 import { ENTRY_BYTES_MIN, RESULT_HEAP_BYTES, type ReplicaLimits } from './limits.js';
 
-/** How much history stays readable: see maintenance/history.ts. */
+/** How much history stays readable: see compaction/history.ts. */
 export interface HistoryOptions {
   readonly historyMode: 'periodic' | 'revision' | 'off';
   readonly historyRetentionMs: number;
@@ -13,7 +13,7 @@ export interface HistoryOptions {
   readonly historyBytesMax: number;
 }
 
-/** Limits of the store's memory: see maintenance/quota.ts. */
+/** Limits of the store's memory: see admission/quota.ts. */
 export interface QuotaOptions {
   /** Limit of the store's memory in bytes. A negative value disables both this quota and the heap quota. */
   readonly quotaBytes: number;

@@ -10,7 +10,7 @@ import type { PeerMessage, SnapshotAck, SnapshotBegin, SnapshotChunk } from '@qu
 import type { SnapshotFile, Wal } from '@quorate/wal';
 import { REPLICA_LIMITS } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
-import type { LogWindow } from '../maintenance/log-window.js';
+import type { LogWindow } from '../compaction/log-window.js';
 import type { StateMachine } from '../state/state-machine.js';
 import type { WorkListener } from '../state/work-meter.js';
 import { contradiction } from './contradiction.js';

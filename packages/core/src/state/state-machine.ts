@@ -19,10 +19,10 @@ import {
 import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
 import type { Origin } from '@quorate/transport/wire';
 import type { EntryRun } from '@quorate/wal';
+import { dateIn, raisedTo } from '../common/log-entries.js';
 import { checkEntryKind, decodeCheckResult } from '../members/check-record.js';
 import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
 import { OWN_ORIGIN, originAfter, originOfLoaded } from '../members/origin.js';
-import { dateIn, raisedTo } from './command-version.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
 

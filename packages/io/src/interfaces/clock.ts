@@ -7,7 +7,7 @@ export interface Clock {
   nowMs(): number;
 }
 
-/** The machine's wall clock and uptime. Only the TTLs of keys depend on them (core/src/maintenance/date-marks.ts). */
+/** The machine's wall clock and uptime. Only the TTLs of keys depend on them (core/src/time/outage-tracker.ts). */
 export interface Calendar {
   /** Milliseconds since 1970. The wall clock may be wrong, and may jump. */
   dateMs(): number;

@@ -4,7 +4,7 @@
  *
  *   lease too early   a lease does not expire until one TTL after its last renewal was requested
  *   cluster time      the timestamps of commands A and B differ by at most the time from A's request to B's commit
- *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (date-marks.ts)
+ *   key time          the same holds from a put with a TTL on, if the outages that leaders report are added (outage-tracker.ts)
  *   lease standstill  when a paused leader resumes, it must not expire a lease whose renewal arrived in time during the pause [B71]
  *
  * The model (oracle.ts) checks that a lease ends in one revision together with its keys. swarm/clients/lease-finale.ts checks that every lease
@@ -16,7 +16,7 @@ import { require } from './violation.js';
 
 /** Rounding tolerance, since timestamps are whole milliseconds. */
 const ROUNDING_MS = 1;
-/** Number of heartbeat intervals that a member must miss to count as paused (see lessor.ts in @quorate/core). */
+/** Number of heartbeat intervals that a member must miss to count as paused (see lease-expiry.ts in @quorate/core). */
 const STANDSTILL_HEARTBEATS = 3;
 const MS = 1000;
 

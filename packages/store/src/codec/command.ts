@@ -12,7 +12,7 @@
  * The encoder rejects everything that the decoder would reject, so the log never contains an unreadable command.
  *
  * Each command has the lowest version that can express it (see versionOf()). Until the cluster is at that version, the command is rejected
- * by refusalOf() in core/src/maintenance/cluster-version.ts.
+ * by refusalOf() in core/src/versions/cluster-version.ts.
  *
  * Adding a new kind of command requires a new format version. A malformed entry of a known version produces the same error on every member.
  * An entry of an unknown version stops the member, because other members may be able to apply that entry.

@@ -2,7 +2,7 @@
  * Estimates the memory and CPU cost of a write, which can far exceed its encoded size. A put of a few bytes may copy a whole value
  * (`ignoreValue`, append) or parse it (merge).
  *
- * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/src/maintenance/reservations.ts).
+ * The leader asks costOf() for an upper bound before it proposes a command, and reserves that much (core/src/admission/reservations.ts).
  *
  * The store counts the work that commands really do, in Keyspace.workBytes. That count ends a turn of the main loop (core/src/applier.ts) and
  * triggers snapshots (core/src/snapshots/snapshots.ts). Members may count differently, so the count must never affect a command's result.

@@ -7,8 +7,8 @@ import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { historyBytesWithin, type MachineMemory, quotaOptions } from '@quorate/replica/internal';
 import { Cost, costOf, decodeCommand, encodeCommand, putOf, Store } from '@quorate/store';
+import { Quota, type QuotaVerdict } from '../../src/admission/quota.js';
 import { type QuotaOptions } from '../../src/common/options.js';
-import { Quota, type QuotaVerdict } from '../../src/maintenance/quota.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 
 const KiB = 1024;

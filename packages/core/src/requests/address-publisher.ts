@@ -4,7 +4,7 @@ import type { ReplicaOptions } from '../common/options.js';
 import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
 import { RESTORED_PREFIX } from '../members/directory-marks.js';
 import { orderedPeerUrls, urlsOf } from '../members/peer-urls.js';
-import type { AdminOperation } from '../requests/admin.js';
+import type { AdminOperation } from './admin.js';
 
 export type Publisher = Pick<
   ReplicaOptions,

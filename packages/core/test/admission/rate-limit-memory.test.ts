@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type AuthChange, type Author, Store, SYSTEM } from '@quorate/store';
 import { platform, put } from '@quorate/testkit/common/store';
-import { hasRoomForLimits } from '../../src/maintenance/limit-room.js';
+import { hasRoomForLimits } from '../../src/admission/rate-limit-memory.js';
 
 let lease = 0n;
 

@@ -4,10 +4,10 @@ import { describe, it } from 'node:test';
 import { nodePlatform } from '@quorate/io/node';
 import { type ConfigState, EMPTY_CONFIG } from '@quorate/raft';
 import { PeerEncoder } from '@quorate/transport/wire';
-import { impostorOf, isGivenUp, isOnlyVoter, isStranger, reasonToStop } from '../../src/maintenance/stop-conditions.js';
-import { Directory, encodeMembers, SEVERED_CONTEXT } from '../../src/members/directory.js';
-import type { Replica } from '../../src/replica.js';
-import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { Directory, encodeMembers, SEVERED_CONTEXT } from '../src/members/directory.js';
+import type { Replica } from '../src/replica.js';
+import { impostorOf, isGivenUp, isOnlyVoter, isStranger, reasonToStop } from '../src/stop-conditions.js';
+import { VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 type State = Parameters<typeof reasonToStop>[1];
 type Consensus = Parameters<typeof reasonToStop>[2];

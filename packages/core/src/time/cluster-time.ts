@@ -31,7 +31,7 @@
  *
  * Liveness: cluster time can fall behind real time in two ways. First, a new leader continues from the last stamp, which was already old
  * when that leader applied it. Second, cluster time stops while no member runs, and later resumes from the last stamp (see checkpoints in
- * lessor.ts). Either delay can only make a lease last longer. Keys with a TTL make up for both delays (date-marks.ts).
+ * lease-expiry.ts). Either delay can only make a lease last longer. Keys with a TTL make up for both delays (outage-tracker.ts).
  */
 import type { Clock } from '@quorate/io';
 

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import * as fc from 'fast-check';
-import { ClusterTime } from '../../src/maintenance/cluster-time.js';
+import { ClusterTime } from '../../src/time/cluster-time.js';
 
 const MEMBERS = 3;
 

@@ -9,8 +9,8 @@ import type { Platform } from '@quorate/io';
 import type { Entry } from '@quorate/raft';
 import { Cost, costOf, type Key, type LeaseId, type PutUpdate, type Store } from '@quorate/store';
 import type { MarkerUse } from '@quorate/store/keyspace/marker-account';
-import { containsCommand } from '../state/command-version.js';
-import { TTL_SECONDS_MAX } from './marker-limits.js';
+import { containsCommand } from '../common/log-entries.js';
+import { TTL_SECONDS_MAX } from './once-limits.js';
 
 export interface PendingLog {
   readonly applied: number;

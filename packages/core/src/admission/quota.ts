@@ -20,7 +20,7 @@
  * early, because it would otherwise use up the reserve. A write that asks for the reserve and adds nothing only requests that compaction,
  * as a queue does before it deletes results.
  *
- * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (limit-room.ts).
+ * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (rate-limit-memory.ts).
  *
  * The quota has two limits: one for all memory, and one for the part on the JavaScript heap. A store with long keys reaches the heap limit
  * first.

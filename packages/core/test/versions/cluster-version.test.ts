@@ -8,7 +8,7 @@ import { nodePlatform } from '@quorate/io/node';
 import { encodeCommand, putOf, Store, StoreVersionError } from '@quorate/store';
 import { SNAPSHOT_FORMAT } from '@quorate/store/snapshot/snapshot';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
-import { encodeRaise, outgrown, raisedTo } from '../../src/state/command-version.js';
+import { encodeRaise, outgrown, raisedTo } from '../../src/common/log-entries.js';
 import { StateMachine } from '../../src/state/state-machine.js';
 import { VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
 

@@ -2,8 +2,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { LeaseId, Store } from '@quorate/store';
-import type { ClusterTime } from '../../src/maintenance/cluster-time.js';
-import { Lessor } from '../../src/maintenance/lessor.js';
+import type { ClusterTime } from '../../src/time/cluster-time.js';
+import { Lessor } from '../../src/time/lease-expiry.js';
 
 const OPTIONS = { tickMs: 10, heartbeatTicks: 1, electionTicks: 10 };
 const ELECTION_MS = OPTIONS.electionTicks * OPTIONS.tickMs;

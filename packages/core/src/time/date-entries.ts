@@ -9,7 +9,7 @@ import type { Calendar } from '@quorate/io';
 import type { ProposeResult, Raft } from '@quorate/raft';
 import { type Store } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
-import { encodeDate, raisedTo } from '../state/command-version.js';
+import { encodeDate, raisedTo } from '../common/log-entries.js';
 
 /** Milliseconds by which the leader's clock may be ahead of another member's. */
 export const AHEAD_MS_MAX = 60_000;

@@ -1,8 +1,8 @@
 /** Tests how a member publishes its own name and addresses to the cluster. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { type Publisher, publicationOf } from '../../src/maintenance/publishing.js';
 import { Directory, type DirectoryMember } from '../../src/members/directory.js';
+import { type Publisher, publicationOf } from '../../src/requests/address-publisher.js';
 
 const known: DirectoryMember = {
   id: 2,

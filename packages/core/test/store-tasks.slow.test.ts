@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Alarm, Response, WatchEvent, Watcher } from '@quorate/store';
 import { putOf } from '@quorate/store';
-import { ELECTION_MS, VirtualCluster, type VirtualMember } from '../virtual-cluster.js';
+import { ELECTION_MS, VirtualCluster, type VirtualMember } from './virtual-cluster.js';
 
 const QUOTA_BYTES = 200_000;
 const VALUE = Buffer.alloc(5_000, 1);

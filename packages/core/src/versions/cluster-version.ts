@@ -18,8 +18,8 @@ import { type Store } from '@quorate/store';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import { VERSIONS, type VersionRange } from '@quorate/transport/wire';
 import { type Failure, failure } from '../common/failure.js';
+import { encodeRaise, outgrown, versionOf } from '../common/log-entries.js';
 import type { ReplicaOptions } from '../common/options.js';
-import { encodeRaise, outgrown, versionOf } from '../state/command-version.js';
 
 /** The versions for whose commands clients have a fallback. A member that restarts during an upgrade must not delay these commands. */
 const WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];

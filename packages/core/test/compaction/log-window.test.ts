@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { LOG_MEMORY_BYTES, LOG_MEMORY_BYTES_MAX, LOG_MEMORY_STEP_BYTES } from '../../src/common/limits.js';
-import { LogWindow } from '../../src/maintenance/log-window.js';
+import { LogWindow } from '../../src/compaction/log-window.js';
 
 const NOBODY = Number.POSITIVE_INFINITY;
 

@@ -1,6 +1,6 @@
 /**
  * The leader's membership duties: handling membership requests and promoting learners that have caught up. Store maintenance is in
- * store-duties.ts.
+ * store-tasks.ts.
  */
 
 import type { RandomStream, Tracer } from '@quorate/io';
@@ -24,9 +24,9 @@ import {
 import type { Peers } from '../members/peers.js';
 import type { Priorities } from '../members/priorities.js';
 import { planReplace } from '../members/replacement.js';
-import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from '../requests/admin.js';
-import type { AdminRequest, Proposed, Request, Requests } from '../requests/requests.js';
 import type { StateMachine } from '../state/state-machine.js';
+import { type AdminAnswer, mayAdminister, type NeededRevisions, permissionDenied } from './admin.js';
+import type { AdminRequest, Proposed, Request, Requests } from './requests.js';
 
 export interface LeaderDutiesOptions {
   readonly memberId: MemberId;

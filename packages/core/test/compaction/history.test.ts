@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type HistoryOptions } from '../../src/common/options.js';
-import { HistoryKeeper, type HistoryView } from '../../src/maintenance/history.js';
+import { HistoryKeeper, type HistoryView } from '../../src/compaction/history.js';
 import { type NeededRevisions } from '../../src/requests/admin.js';
 
 const NOBODY = (): NeededRevisions => ({});

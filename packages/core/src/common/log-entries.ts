@@ -1,13 +1,13 @@
 /**
  * Reads the first byte of a log entry, which holds the minimum cluster version needed to apply the entry. The code that raises the cluster
- * version is in maintenance/cluster-version.ts.
+ * version is in versions/cluster-version.ts.
  */
 import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { VersionRange } from '@quorate/transport/wire';
-import { type Failure, failure } from '../common/failure.js';
 import { checkEntryKind } from '../members/check-record.js';
 import { PUBLICATION_TAG } from '../members/directory.js';
+import { type Failure, failure } from './failure.js';
 
 /** Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need only the initial one. */
 export function versionOf(data: Uint8Array): number {
@@ -25,7 +25,7 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > INITIAL_CLUSTER_VERSION ? version : undefined;
 }
 
-/** Second byte of a date entry (maintenance/date-entries.ts). No command has these flags. */
+/** Second byte of a date entry (time/date-entries.ts). No command has these flags. */
 const DATE_TAG = 0xd0;
 const DATE_OFFSET = 2;
 

@@ -17,12 +17,12 @@
  * member then connects, that member must belong to the old cluster, so the voter stops.
  */
 import { type ConfigState, configMembers, type MemberId, type Raft, voteResult } from '@quorate/raft';
-import { type Failure, failure } from '../common/failure.js';
-import { memberIdText } from '../common/member-id.js';
-import type { ReplicaOptions } from '../common/options.js';
-import type { Directory } from '../members/directory.js';
-import { RESTORED_PREFIX } from '../members/directory-marks.js';
-import type { StateMachine } from '../state/state-machine.js';
+import { type Failure, failure } from './common/failure.js';
+import { memberIdText } from './common/member-id.js';
+import type { ReplicaOptions } from './common/options.js';
+import type { Directory } from './members/directory.js';
+import { RESTORED_PREFIX } from './members/directory-marks.js';
+import type { StateMachine } from './state/state-machine.js';
 
 export const removed: Failure = failure('removed', 'rejected', 'this member was removed from the cluster');
 
