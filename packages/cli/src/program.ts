@@ -126,7 +126,10 @@ function addHelp(program: Command): void {
     });
 }
 
-/** People who have a backup file try `quorate backup` first, and people who know another store try its flags. */
+/**
+ * Extra hints in usage errors, by command. People who have a backup file try `quorate backup` first, and people who know another store try
+ * its flags.
+ */
 const HINTS: Readonly<Record<string, string>> = {
   backup: '; for a backup file, see quorate snapshot --help',
   serve:

@@ -14,26 +14,26 @@ import type { Reach } from '../connection/client-command.js';
 import { exitCodeOf } from '../connection/exit-codes.js';
 import { succeed } from '../connection/http.js';
 
-/** `timeoutMs` limits the whole backup. */
+/** Connection settings of `quorate snapshot save`. `timeoutMs` limits the whole backup. */
 export interface SourceOptions extends Reach {
-  /** Whether any member that answers will do, also one without a leader. */
+  /** Whether to accept any member that responds, even one without a leader. */
   readonly stale: boolean;
 }
 
 export interface BackupSource {
   readonly address: string;
-  /** A client of this member alone. The caller closes it. */
+  /** A client that connects only to this member. The caller closes it. */
   readonly client: Client;
-  /** This member alone, for requests to the HTTP API. */
+  /** Connection settings for HTTP requests to this member only. */
   readonly reach: Reach;
-  /** The backup must satisfy each of these. Empty with `stale`. */
+  /** Results of reads made before the backup, which the backup is checked against. Empty with `stale`. */
   readonly proofs: readonly BackupExpectation[];
 }
 
-/** A current backup is of this cluster, and has at least this revision. */
+/** The cluster id and minimum revision of an up-to-date backup. */
 export type BackupExpectation = Pick<ResponseHeader, 'clusterId' | 'revision'>;
 
-/** Time for a member to prove that it is current. It is long enough for an election. */
+/** Time for a member to prove that it is up to date. It is long enough for an election. */
 const PROOF_TIMEOUT_MS = 10_000;
 /** Head start of each endpoint over the next one. */
 const HEAD_START_MS = 1_000;
@@ -41,7 +41,7 @@ const HEAD_START_MS = 1_000;
 const STALE_ADVICE =
   'no member could confirm that its data is current. If most members are lost for good, --stale saves what a remaining one has (docs/operating/emergencies/lost-majority.md)';
 
-/** Advice for a member that answers `no leader` despite --stale. */
+/** Advice for a member that responds with `no leader` despite --stale. */
 export const REFUSAL_ADVICE =
   'without a leader, a member gives a backup only to root with the right password; one that has restarted and knows no users, only on its own machine. --force-new-cluster needs neither (docs/operating/emergencies/lost-majority.md)';
 
@@ -49,7 +49,7 @@ export function isNoLeader(error: unknown): boolean {
   return error instanceof ClientError && error.etcdName === 'NoLeader';
 }
 
-/** Resolves with the first endpoint that is current. Rejects with a CliFailure that gives each endpoint's reason. */
+/** Resolves with the first endpoint that is up to date. Rejects with a CliFailure that gives each endpoint's reason. */
 export async function chooseSource(options: SourceOptions): Promise<BackupSource> {
   if (isShared(options)) throw new CliFailure(EXIT.failed, NEEDS_SERVER);
   const { addresses, stale } = options;
@@ -88,8 +88,8 @@ async function proveCurrent({
   } catch (error) {
     if (!(error instanceof ClientError) || error.etcdName !== 'NotSupportedForLearner') throw error;
   }
-  // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even while it gives way to a second
-  // cluster. A read of any key fails then, and also if the learner has refused the login.
+  // A learner serves backups, but linearizable reads only through the HTTP API. It lists the members even after it has stopped serving
+  // because of a split brain. A read of any key fails then, and also if the learner has refused the login.
   const { header } = await client.call(SERVICES['etcdserverpb.KV'].Range, {
     key: Buffer.from('any'),
     serializable: true,

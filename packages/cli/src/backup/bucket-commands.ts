@@ -41,7 +41,10 @@ export interface PruneFlags extends Flags {
   readonly dryRun?: boolean;
 }
 
-/** Fails after the listing if that shows already that the latest moment cannot be restored without a choice. */
+/**
+ * Lists the timelines. Then fails if the listing shows that the latest state cannot be restored, or only if the operator picks a timeline
+ * or writer.
+ */
 export async function list(io: CliIo, flags: ListFlags): Promise<void> {
   await withBucket(io, bucketSettings(io, flags), async (archive) => {
     const catalog = await withProgress(io, { label: 'listing' }, () => readCatalog(archive));
@@ -183,7 +186,7 @@ async function replaced(io: CliIo, archive: Archive, catalog: Catalog, keepMs: n
   }
 }
 
-/** The operator has chosen the timeline, so the state of what remains is only a warning. */
+/** Describes what a restore would lose without this timeline. These are only warnings, because the operator chose the timeline. */
 async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }: Timeline): Promise<string[]> {
   const { problem, reading } = await restorable(archive, withoutTimelines(catalog, [id]), {
     evidence: 'read',
@@ -194,7 +197,10 @@ async function lossesWithout(archive: Archive, catalog: Catalog, { id, latest }:
   return isOlder ? [`without timeline ${id}, a restore gives an older state: ${momentText(reading.reached)}`] : [];
 }
 
-/** Without the timeline between them, a parent would have no child. No empty start could choose, and no restored cluster would upload. */
+/**
+ * Refuses to delete a timeline that links a parent to a child. The two would look unrelated, so a member with an empty data directory could
+ * not choose which to restore, and no restored cluster would upload.
+ */
 function refuseLink({ timelines }: Catalog, { id, record, children }: Timeline): void {
   const parent = timelines.find((one) => one.id === record?.parent?.timeline);
   if (parent === undefined || children.length === 0) return;

@@ -24,15 +24,15 @@ import { SettingsFiles } from '../common/settings-files.js';
 
 export interface BucketFlags {
   readonly envFile?: string | undefined;
-  /** Takes the place of QUORATE_BACKUP_URL. */
+  /** Overrides QUORATE_BACKUP_URL. */
   readonly url?: string | undefined;
-  /** Takes the place of QUORATE_BACKUP_KEY_FILE. */
+  /** Overrides QUORATE_BACKUP_KEY_FILE. */
   readonly keyFile?: string | undefined;
 }
 
 const BACKUP_KEYS = Object.keys(backupSettings) as (keyof BackupConfig)[];
 
-/** The flag that gets past an error of each kind. */
+/** The flag to suggest for each kind of error. */
 const ADVICE: Partial<Record<ArchiveErrorKind, string>> = {
   ambiguous: ' (--timeline)',
   fork: ' (--writer)',
@@ -47,14 +47,14 @@ export function bucketSettings(io: CliIo, flags: BucketFlags, others: readonly S
   };
   const sources = { flags: given, env: io.env, envFile, readFile: new SettingsFiles(envFile).read };
   const { config, errors, warnings } = parseSettings(sources, [...BACKUP_KEYS, ...others]);
-  // The warnings of this check are about what a member writes.
+  // Discard this check's warnings: they only matter to a member that writes the backup.
   if (config.backupUrl !== undefined && errors.length === 0) checkBackupRelations(config, errors, []);
   warn(io, warnings);
   if (errors.length > 0) throw new CliFailure(EXIT.usage, errors.join('\nquorate: '));
   return config;
 }
 
-/** Whether the command has been told QUORATE_BACKUP_KEEP, or a member's settings that leave it at its default. */
+/** Whether the retention period is known: from QUORATE_BACKUP_KEEP, or from a member's env file, which may leave the default. */
 export function knowsKeep(io: CliIo, { envFile }: BucketFlags): boolean {
   return envFile !== undefined || (io.env[backupSettings.backupKeepMs.name] ?? '') !== '';
 }
@@ -84,11 +84,11 @@ export async function withBucket<T>(
   }
 }
 
-/** Refuses a state that was chosen by time from a backup whose dates a wrong clock has spoilt. */
+/** Refuses a state chosen by time if a wrong clock has put the backup's timestamps in the future. */
 export function requireSoundDates({ timelines }: Catalog, { timeline, moment }: Rebuilt): void {
   const endMs = timelines.find(({ id }) => id === timeline)?.latest?.timeMs ?? 0;
   if (endMs <= Date.now() + AHEAD_MS_MAX) return;
-  // Dates never go back, so every time since the clock's jump would name the state from before the jump.
+  // Timestamps never decrease, so every time since the clock's jump would select the state from before the jump.
   const problem = `the backup ends at ${momentOf(endMs)}, which is in the future, so a member's clock is or was wrong`;
   throw new CliFailure(EXIT.failed, `${problem}; use --revision, ${moment.revision} or later`);
 }

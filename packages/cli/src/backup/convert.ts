@@ -29,7 +29,7 @@ export async function snapshotConvert(io: CliIo, source: string, file: string, o
     else await saveStream(pieces, file, { overwrite, check });
     return converted.losses;
   });
-  // Text behind the snapshot would hide its SHA-256.
+  // If the snapshot goes to standard output, print to standard error: the SHA-256 must remain its last bytes.
   const print = (text: string): void => (isOutput ? io.err(text) : io.out(text));
   if (json) {
     print(`${JSON.stringify({ path: file, revision, keys, losses })}\n`);

@@ -24,11 +24,11 @@ export interface OpenedBackup {
   readonly bytes: number;
   /** Yields the content as a Quorate backup, once. */
   readonly pieces: AsyncIterable<Uint8Array>;
-  /** Restores the content, instead of a use of `pieces`. */
+  /** Restores the backup into a data directory. Use either this or `pieces`, not both. */
   readonly restore: (options: Omit<RestoreOptions, 'source'>) => Promise<RestoreResult>;
 }
 
-/** Runs `use` under a display of progress. Rejects with a CliFailure that names the file and says what is wrong. */
+/** Opens the backup and runs `use` with a progress display. Rejects with a CliFailure that names the file and says what is wrong. */
 export function withBackup<T>(
   io: CliIo,
   source: string,

@@ -18,7 +18,7 @@ import { writeSteadily } from './steady-writer.js';
 const TRANSFER_BYTES = 1024 * 1024;
 
 /**
- * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers take turns, because
+ * Reads a file, one piece ahead of the caller. Each piece is valid only until the caller asks for the next. Two buffers alternate, because
  * a new buffer for each piece would cause many full garbage collections.
  */
 export async function* readFileStream(file: string): AsyncGenerator<Buffer> {
@@ -109,7 +109,7 @@ async function writeAndInspect(pieces: AsyncIterable<Uint8Array>, file: string):
     const next = await written.next();
     const first = next.done === true ? new Uint8Array(0) : next.value;
     if (!isBolt(first)) return await inspectStream(first, written);
-    // A database of etcd cannot be read in order, so its check waits for the whole file.
+    // An etcd database cannot be parsed as a stream, so write the whole file before checking it.
     while ((await written.next()).done !== true);
   } finally {
     await written.return();

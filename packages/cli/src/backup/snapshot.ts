@@ -76,7 +76,10 @@ async function* counted(pieces: AsyncIterable<SnapshotPiece>, progress: Progress
   }
 }
 
-/** A proxy at the endpoint may send the proof and the backup to different members, even of different clusters. */
+/**
+ * Describes how the backup differs from what was expected, if it does. A proxy may route the linearizable read and the backup request to
+ * different members, even of different clusters.
+ */
 function mismatch({ clusterId, revision }: SnapshotSummary, proof: BackupExpectation): string | undefined {
   if (BigInt(clusterId) !== proof.clusterId) {
     return `the backup is of cluster ${memberIdText(clusterId)}, but cluster ${proof.clusterId.toString(16)} confirmed that it is current`;

@@ -1,10 +1,10 @@
 /**
- * Writes a large file, and syncs it on the way. Otherwise gigabytes would gather in the kernel's cache and reach the disk at once, and a
- * member that shares the disk would wait for them in each sync of its log.
+ * Writes a large file, and syncs it periodically. Otherwise gigabytes would accumulate in the kernel's cache and reach the disk at once,
+ * and a member that shares the disk would wait for them in each sync of its log.
  */
 import type { FileHandle } from 'node:fs/promises';
 
-/** Bytes per write. The caller checks this many while the sender fills the rest of a stream's window. */
+/** Bytes per write. The caller verifies one such buffer while the sender fills the rest of the stream's flow-control window. */
 const WRITE_BYTES = 256 * 1024;
 /** Bytes after which the next sync begins, unless one is still running. */
 const SYNC_BYTES = 4 * 1024 * 1024;
@@ -50,7 +50,7 @@ function awaitedLater(work: Promise<void>): Promise<void> {
   return work;
 }
 
-/** Copies the pieces into two buffers that take turns, so that one fills while the other is written. */
+/** Copies the pieces into two alternating buffers, so that one fills while the other is written. */
 async function* gathered(pieces: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
   let [buffer, spare] = [new Uint8Array(WRITE_BYTES), new Uint8Array(WRITE_BYTES)];
   let usedBytes = 0;

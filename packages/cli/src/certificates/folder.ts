@@ -30,7 +30,7 @@ export const MEMBER_CA: AuthorityFiles = {
 /** User name in the CLI's default client certificate. */
 export const ROOT = 'root';
 
-/** The first field of a certificate that has extensions. */
+/** DER encoding of the X.509 field "version 3". Only such certificates have extensions. */
 const VERSION_3 = Buffer.from('a003020102', 'hex');
 
 /** Loads a CA. Returns undefined only if both files are missing, because a new CA invalidates all existing certificates. */

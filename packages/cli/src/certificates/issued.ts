@@ -22,7 +22,7 @@ export interface Issued {
   readonly isRevoked: boolean;
   /** Serial number in hexadecimal. */
   readonly serial: string;
-  /** True if only a list of the certificate's own CA can revoke it. */
+  /** True if the serial number is too short to be unique across CAs, so that only its own CA's revocation list can revoke it. */
   readonly hasShortSerial: boolean;
   readonly hosts: readonly string[];
   readonly days: number;

@@ -35,7 +35,7 @@ export async function revoke(io: CliIo, { dir, names, json }: RevokeOptions): Pr
   }
 }
 
-/** Lets revocations take turns. Each rewrites a whole list, so two at once would drop an entry. */
+/** Runs `work` under a lock file. Each revocation rewrites a whole list, so two at once would drop an entry. */
 async function exclusively<T>(dir: string, work: () => Promise<T>): Promise<T> {
   const lock = path.join(dir, LOCK_FILE);
   for (let waitedMs = 0; ; waitedMs += LOCK_RETRY_MS) {

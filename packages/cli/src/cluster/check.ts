@@ -24,7 +24,10 @@ export async function check(context: Context): Promise<void> {
   if (!isEqual) throw new CliFailure(status.result === 'different' ? EXIT.failed : EXIT.unavailable, reasonOf(status));
 }
 
-/** Equal hashes look like a majority, so the operator must learn why they decide nothing. A healthy cluster is often one witness too. */
+/**
+ * Explains why equal hashes form no majority: members that copied their state from one source count as one witness (one vote). Healthy
+ * clusters are often such copies too, so the note appears only on a mismatch.
+ */
 export function copiesNote({
   result,
   members,
@@ -42,7 +45,7 @@ function reasonOf(status: CheckStatus): string {
   return printable(problems.length > 0 ? problems.join('; ') : undecided);
 }
 
-/** The line of `quorate status` on the latest check. */
+/** Formats the latest consistency check for `quorate status`. */
 export function checkLine({ result, dateMs, equalDateMs, revision }: CheckStatus): string {
   const line = `last check: ${result.replace('-', ' ')}, at revision ${revision}, ${momentOf(dateMs, 'seconds')}`;
   if (result === 'equal') return line;

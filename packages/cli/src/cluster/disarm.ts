@@ -1,4 +1,4 @@
-/** `quorate disarm`: ends the alarm CORRUPT. The alarm NOSPACE needs no command, because it ends once the store has room. */
+/** `quorate disarm`: clears the alarm CORRUPT. The alarm NOSPACE needs no command, because it clears once the store has free space. */
 import { SERVICES } from '@quorate/proto';
 import { print } from '../common/io.js';
 import type { Context } from '../connection/client-command.js';

@@ -1,4 +1,4 @@
-/** `quorate status`: shows the status that each member reports, and which members do not answer. */
+/** `quorate status`: shows the status that each member reports, and which members do not respond. */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { RequestFailure } from '@quorate/server/calling';
 import {
@@ -24,14 +24,16 @@ import type { Context, Reach } from '../connection/client-command.js';
 import * as http from '../connection/http.js';
 import { checkLine } from './check.js';
 
-/** Timeout for a status request. Members answer from memory, and a short timeout keeps a dead member from delaying the output. */
+/** Timeout for a status request. Members respond from memory, and a short timeout keeps a dead member from delaying the output. */
 const MEMBER_TIMEOUT_MS = 2000;
-/** Timeout of the second round. A member that has just started waits for a leader before it answers, and must not be taken for lost. */
+/**
+ * Timeout of the second attempt. A member that has just started waits for a leader before it responds, and must not be reported as lost.
+ */
 const PATIENT_TIMEOUT_MS = 10_000;
 
 /** The response to `GET /cluster/status`. */
 interface ServedStatus extends MemberStatus {
-  /** The reason why the member gives way to a second cluster, if it does. */
+  /** Set if the member has stopped serving in favour of a second cluster (split brain): the reason. */
   readonly givesWay?: string;
   readonly lacksJoinAddress?: boolean;
   /** Ids of the members to whose peer port this member has a connection. */
@@ -65,20 +67,17 @@ interface NoStatus {
 interface Report {
   readonly rows: readonly MemberRow[];
   readonly remarks: readonly string[];
-  /** Whether a member has a leader, or a majority has answered. */
+  /** Whether a member has a leader, or a majority has responded. */
   readonly isAlive: boolean;
-  /** Whether any endpoint has answered. */
+  /** Whether any endpoint has responded. */
   readonly isAnswered: boolean;
-  /** Name of the member to keep, if the cluster is not alive. */
+  /** Name of the best member to recover from, if the cluster has lost its majority. */
   readonly survivor?: string | undefined;
 }
 
 type Ask = (address: string) => Promise<MemberStatus | NoStatus>;
 
-/**
- * Prints the status table. If no endpoint responds, queries the fallback addresses in `neighbours`. With `isStrict`, any problem fails the
- * command.
- */
+/** Prints the status table. If no endpoint responds, queries `fallbackEndpoints`. With `isStrict`, any problem fails the command. */
 export async function status(context: Context, neighbours: readonly string[], isStrict = false): Promise<void> {
   const within = (timeoutMs: number): Promise<Report> =>
     collect((address) => askStatus(context, address, timeoutMs), context.addresses, neighbours);
@@ -121,8 +120,8 @@ async function collect(ask: Ask, addresses: readonly string[], neighbours: reado
     ...problemsOf(rows),
   ];
   const voters = newest.members.filter(({ voter }) => voter);
-  // A follower's word counts, because the leader may only be out of this command's reach, as behind a forwarded port. A learner's does
-  // not: it never starts an election, so it goes on naming a dead leader.
+  // Trust a follower that reports a leader: the leader may be unreachable only from here, as behind a forwarded port. Do not trust a
+  // learner: it never starts an election, so it keeps reporting a dead leader.
   const isLed = answering.some(
     ({ id, role, leaderId }) => role === 'leader' || (leaderId !== 0 && voters.some((voter) => voter.id === id)),
   );
@@ -180,7 +179,7 @@ function problemsOf(rows: readonly MemberRow[]): readonly string[] {
   return remarks;
 }
 
-/** A warning does not fail `--strict`, because the cluster itself is sound. */
+/** A warning does not fail `--strict`, because the cluster itself is healthy. */
 function warningsOf(rows: readonly MemberRow[]): readonly string[] {
   return viewsOf(rows)
     .filter(({ lacksJoinAddress }) => lacksJoinAddress === true && rows.length > 1)
@@ -194,7 +193,10 @@ function warningsOf(rows: readonly MemberRow[]): readonly string[] {
     );
 }
 
-/** The check that the most advanced member knows. A lone member's last check is of a cluster that no longer exists. */
+/**
+ * Returns the last consistency check known to the most up-to-date member. A one-member cluster has none: its last check covered members
+ * that have since left.
+ */
 function latestCheck(rows: readonly MemberRow[]): MemberStatus['check'] {
   const [newest] = viewsOf(rows).toSorted((left, right) => right.appliedIndex - left.appliedIndex);
   return rows.length < 2 ? undefined : newest?.check;
@@ -216,7 +218,10 @@ async function row(ask: Ask, member: MemberInfo, views: readonly MemberStatus[])
   return { id, name, address, status: answer, problem: undefined };
 }
 
-/** Members may advertise addresses that work only in their own network, as in Docker. The other members then know which of them run. */
+/**
+ * Sets `seenBy` on an unreachable member that another member is connected to. Members may advertise addresses that work only in their own
+ * network, as in Docker.
+ */
 function withWitness(one: MemberRow, _index: number, rows: readonly MemberRow[]): MemberRow {
   const witness = viewsOf(rows).find(({ connectedTo }) => connectedTo?.includes(one.id));
   return one.isOutOfReach === true && witness !== undefined ? { ...one, seenBy: witness.name } : one;

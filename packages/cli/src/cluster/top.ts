@@ -1,4 +1,4 @@
-/** `quorate top`: shows who loads the cluster. */
+/** `quorate top`: shows which callers, methods and key prefixes load the cluster. */
 
 import { setTimeout as delay } from 'node:timers/promises';
 import type { LoadAmounts } from '@quorate/replica/serving';
@@ -21,7 +21,7 @@ const CLEAR_SCREEN = '\x1b[H\x1b[J';
 const OTHER_LINES = 9;
 const NAME_CHARS_MAX = 48;
 
-/** Refreshes until a signal ends the process, unless the output is no terminal. */
+/** Refreshes until a signal ends the process. Prints once if the output is not a terminal. */
 export async function top(context: Context, options: TopOptions): Promise<void> {
   const { io, json } = context;
   const screenRows = json || options.once === true ? undefined : io.screenRows;
@@ -40,7 +40,7 @@ export async function top(context: Context, options: TopOptions): Promise<void> 
           textOf(selected(load, options.sort, Math.max(1, Math.min(options.limit, Math.floor(spare / 3))))),
       );
     } catch (error) {
-      // Members restart while an operator watches them.
+      // Keep running while the cluster is briefly unavailable, for example during a restart.
       if (isFirst || !(error instanceof CliFailure) || error.exitCode !== EXIT.unavailable) throw error;
       io.out(`${CLEAR_SCREEN}${error.message}\n`);
       await delay(options.interval);

@@ -4,7 +4,7 @@ import { decodeLines, decodeSecret, TextFileError } from '@quorate/server/config
 import { CliFailure, EXIT } from './io.js';
 import { SettingsFiles } from './settings-files.js';
 
-/** Stops a command whose input never ends. */
+/** Size limit of a secret on standard input, so that endless input cannot hang the command. */
 const SECRET_BYTES_MAX = 64 * 1024;
 
 /** Opens the file at once, so that a wrong name is reported before the command connects. */
@@ -17,7 +17,7 @@ export function streamOfFile(file: string): AsyncIterable<Uint8Array> {
   }
 }
 
-/** Returns undefined for a pipe or a device, and for a file that cannot be read, which the reader then reports. */
+/** Returns the size in bytes, or undefined for a pipe or a device, and for a file that cannot be read, which the reader then reports. */
 export function sizeOfFile(file: string): number | undefined {
   try {
     const stats = statSync(file, { bigint: true });

@@ -1,4 +1,4 @@
-/** Reads and prints the moment of `--at`. A time that could mean two moments is refused, because a restore must not guess. */
+/** Parses and formats the time of `--at`. An ambiguous time is refused, because a restore must not guess. */
 import { parseDurationMs } from '@quorate/server/config';
 import { InvalidArgumentError, Option } from 'commander';
 
@@ -22,7 +22,7 @@ export function atOption(description: string): Option {
   return new Option('--at <time>', description).argParser((text) => parseMoment(text));
 }
 
-/** Returns a past moment in milliseconds since 1970. */
+/** Parses a time in the past into milliseconds since 1970. */
 export function parseMoment(text: string, nowMs: number = Date.now()): number {
   const plain = text.trim().toLowerCase().replace(/\s+/g, ' ');
   const dateMs = relative(plain, nowMs) ?? absolute(plain, nowMs);
@@ -33,7 +33,7 @@ export function parseMoment(text: string, nowMs: number = Date.now()): number {
   return dateMs;
 }
 
-/** The moment in this machine's zone, in a form that parseMoment() reads. Milliseconds appear unless they are 0. */
+/** Formats a time in this machine's time zone, in a form that parseMoment() reads. Milliseconds appear unless they are 0. */
 export function momentOf(dateMs: number, precision: 'seconds' | 'milliseconds' = 'milliseconds'): string {
   const offsetMs = localOffsetMs(dateMs);
   const local = new Date(dateMs + offsetMs).toISOString().slice(0, precision === 'seconds' ? 19 : 23);

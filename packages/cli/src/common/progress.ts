@@ -10,10 +10,10 @@ export interface ProgressStep {
   readonly total?: number | undefined;
 }
 
-/** A command that is done sooner shows no progress. */
+/** Delay before progress appears, so that quick commands show none. */
 const DELAY_MS = 500;
 const DRAW_MS = 200;
-/** The rate is the average of this last period, so that a stall shows. */
+/** The rate is averaged over this recent window, so that a stall becomes visible. */
 const RATE_MS = 5_000;
 const BYTE_UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB'] as const;
 
@@ -45,7 +45,7 @@ export class ProgressLine {
   #done = 0;
   #begunAtMs: number;
   #drawAtMs: number;
-  /** Amounts of the last RATE_MS, oldest first. */
+  /** Progress samples of the last RATE_WINDOW_MS, oldest first. */
   #samples: Sample[];
 
   constructor(io: CliIo, step: ProgressStep, nowMs: () => number = () => performance.now()) {
@@ -62,7 +62,7 @@ export class ProgressLine {
     return this.#show !== undefined;
   }
 
-  /** Begins the command's next step, at the amount 0. */
+  /** Begins the command's next step and resets the progress to 0. */
   begin(step: ProgressStep): void {
     this.#step = step;
     this.#done = 0;
@@ -92,7 +92,7 @@ export class ProgressLine {
     this.#show(this.#line(nowMs));
   }
 
-  /** Passes `pieces` on, and adds the length of each. */
+  /** Yields `pieces` unchanged, and adds their lengths to the progress. */
   async *counting<Piece extends Uint8Array>(pieces: AsyncIterable<Piece>): AsyncGenerator<Piece> {
     for await (const piece of pieces) {
       this.add(piece.length);
@@ -112,7 +112,7 @@ export class ProgressLine {
     const [first = { atMs: nowMs, done }] = this.#samples;
     const perMs = nowMs > first.atMs ? Math.max(0, done - first.done) / (nowMs - first.atMs) : 0;
     const rate = `${amountOf(1_000 * perMs, unit)}/s`;
-    // An estimate that the work has passed says nothing about the rest.
+    // Show no percentage or time left if the total is unknown or already exceeded.
     if (total === undefined || total === 0 || total < done) return `${label}: ${amountOf(done, unit)}, ${rate}`;
     const share = `${Math.floor((100 * done) / total)}% of ${amountOf(total, unit)}`;
     const left = perMs > 0 && done < total ? `, ${roughDuration((total - done) / perMs)} left` : '';

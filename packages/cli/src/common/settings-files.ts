@@ -6,7 +6,7 @@ import { closeSync, constants, fstatSync, lstatSync, openSync, readSync } from '
 import { isatty } from 'node:tty';
 import { decodeSettings } from '@quorate/server/config';
 
-/** Stops the read of a device or a pipe that never ends. */
+/** Size limit of a settings file, in case it is an endless device or pipe. */
 const BYTES_MAX = 16 * 1024 * 1024;
 const PIECE_BYTES = 64 * 1024;
 /** Time for the writer of a named pipe to open it again, after Node.js has read it. */
@@ -21,7 +21,7 @@ const DRAINED_PIPE =
 export class SettingsFiles {
   /** The files that have been read, in order. */
   readonly paths: Set<string> = new Set();
-  /** The texts of pipes. A second read would find no settings, or would block the member until somebody writes again. */
+  /** Cached contents of pipes, by path. A second read would find no settings, or would block the member until somebody writes again. */
   readonly #pipes = new Map<string, string>();
   readonly #envFile: string | undefined;
 
@@ -75,14 +75,14 @@ function problemOf(error: NodeJS.ErrnoException, path: string): Error | undefine
   return lstatSync(path, { throwIfNoEntry: false }) && new Error('it is a link to a missing file');
 }
 
-/** Reads to the end. An end before the first byte counts only after `patienceMs`. */
+/** Reads until EOF. If EOF comes before any data, retries for `timeoutMs`, since a pipe's writer may still connect. */
 function readAll(descriptor: number, isFile: boolean, patienceMs: number): Buffer {
   const deadlineMs = performance.now() + patienceMs;
   const piece = Buffer.alloc(PIECE_BYTES);
   const pieces: Buffer[] = [];
   let total = 0;
   for (;;) {
-    // The position is given, because /dev/stdin may share its own with the descriptor that Node.js has read.
+    // Read at an explicit offset: /dev/stdin may share its file offset with a descriptor that Node.js has already read.
     const bytes = readReady(descriptor, piece, isFile ? total : null);
     if (bytes === 0 && (total > 0 || performance.now() >= deadlineMs)) return Buffer.concat(pieces);
     if (bytes === 0 || bytes === undefined) {

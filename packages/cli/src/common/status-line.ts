@@ -1,4 +1,7 @@
-/** A line at the bottom of a terminal that is rewritten in place. It gives way to all other output, and leaves nothing in the scrollback. */
+/**
+ * A line at the bottom of a terminal that is rewritten in place. It is erased before any other output, and leaves nothing in the
+ * scrollback.
+ */
 import type { CliIo } from './io.js';
 
 const ERASE_REST = '\u001B[K';
@@ -27,7 +30,8 @@ export function withStatusLine(io: CliIo, terminal: Terminal): CliIo {
       status('');
       return write(data);
     };
-  // An export to a file writes all the time, so erasing for its sake would hide the line.
+  // Erase before binary output only if that goes to the terminal too. An export to a file writes constantly, and would keep the line
+  // hidden.
   const bytes = io.outBytes === undefined || !terminal.hasOutput ? {} : { outBytes: erasing(io.outBytes) };
   const out = erasing((text: string) => io.out(text));
   const err = erasing((text: string) => io.err(text));

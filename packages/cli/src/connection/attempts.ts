@@ -12,7 +12,7 @@ export const PROXY_FAILURES: ReadonlySet<number> = new Set([502, 503, 504]);
 /** Thrown by an attempt that changed nothing and may succeed at the next endpoint. The message starts with the address. */
 export class TryNext extends Error {}
 
-/** `reasons` are the messages of TryNext. */
+/** Builds the error for when every endpoint has failed. `reasons` holds each endpoint's error message. */
 export function noneServed(reasons: readonly string[]): CliFailure {
   return new CliFailure(EXIT.unavailable, [...reasons.slice(0, -1), withAdvice(reasons.at(-1) ?? '')].join('; '));
 }

@@ -10,7 +10,7 @@ import { DEFAULT_TIMEOUT_MS, endpointsFrom } from './endpoints.js';
 import { sharedEndpoint } from './shared-directory.js';
 import { addTlsOptions, type CommandTls, commandTls, type TlsFlags } from './tls-options.js';
 
-/** A timer of more than 24.8 days fires at once, and some commands add to the timeout. */
+/** Upper limit of --timeout. A Node.js timer above 24.8 days fires at once, and some commands add to the timeout. */
 const TIMEOUT_MAX_MS = 24 * 86_400_000;
 
 export interface ClientFlags extends TlsFlags, UserFlag {
@@ -19,7 +19,7 @@ export interface ClientFlags extends TlsFlags, UserFlag {
   readonly timeout: number;
 }
 
-/** How to reach a cluster. */
+/** Settings for connecting to a cluster. */
 export interface Reach {
   /** Endpoints as host:port, in the order in which they are tried, or the socket of a shared directory. */
   readonly addresses: readonly string[];
@@ -28,7 +28,7 @@ export interface Reach {
   readonly timeoutMs: number;
 }
 
-/** The cluster and the output of a command. */
+/** A command's connection settings and output. */
 export interface Context extends Reach {
   readonly io: CliIo;
   readonly json: boolean;

@@ -31,7 +31,10 @@ export function isShared({ addresses }: Reach): boolean {
   return addresses.some((address) => socketPathIn(address) !== undefined);
 }
 
-/** Fails at a shared directory whose host does not answer. A killed host leaves its socket behind, where a lock would wait for ever. */
+/**
+ * Creates a client. For a shared directory, first checks that its host process responds. A killed host leaves its socket behind, where
+ * `quorate lock` would wait for ever.
+ */
 async function clientOf(reach: Reach): Promise<Client> {
   const { Range } = SERVICES['etcdserverpb.KV'];
   const client = new Client(settingsOf(reach));

@@ -1,8 +1,8 @@
 /**
- * Lets commands find a running `quorate dev`, which notes its address in its temporary directory.
+ * Lets commands find a running `quorate dev`, which writes an address file into its temporary directory.
  *
  * Commands do not simply try etcd's port after the default endpoint, because a write must never reach an etcd that happens to run there.
- * Once something has been seen at the default endpoint, dev has no note any more: a write for a stopped member must fail.
+ * Once anything listens at the default endpoint, the address file is deleted: a write meant for a stopped member must fail, not go to dev.
  */
 import { lstatSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
@@ -12,7 +12,10 @@ import { parseAddress } from '@quorate/server/config';
 import { DEFAULT_ENDPOINT } from './endpoints.js';
 
 export const DEV_DIRECTORY_PREFIX = 'quorate-dev-';
-/** File whose kernel lock shows that dev runs. A killed dev leaves its note behind, and other programs get its process id and its port. */
+/**
+ * File whose kernel lock shows that `quorate dev` runs. A killed dev leaves its address file behind, and other programs may reuse its
+ * process id and its port.
+ */
 export const DEV_LOCK = 'dev.held';
 const FILE = 'dev.json';
 const CONNECT_TIMEOUT_MS = 1_000;
@@ -51,7 +54,7 @@ function ownNotes(): readonly (Note & { readonly dir: string })[] {
 
 function noteIn(dir: string): (Note & { readonly dir: string }) | undefined {
   try {
-    // Another user's directory could send this user's keys anywhere.
+    // Ignore other users' directories: a forged address could send this user's keys anywhere.
     if (process.getuid !== undefined && lstatSync(dir).uid !== process.getuid()) return undefined;
     return { ...(JSON.parse(readFileSync(path.join(dir, FILE), 'utf8')) as Note), dir };
   } catch {

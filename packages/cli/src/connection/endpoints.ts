@@ -1,4 +1,4 @@
-/** The addresses that a command asks. */
+/** Determines the endpoints that a command connects to. */
 import { addressList, meaningOf, parseAddress } from '@quorate/server/config';
 import { CliFailure, EXIT } from '../common/io.js';
 

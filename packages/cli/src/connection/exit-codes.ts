@@ -2,13 +2,15 @@
 import type { ClientError, ErrorKind } from '@quorate/client';
 import { EXIT, type ExitCode } from '../common/io.js';
 
-/** `once` is singleCall(), `admin` is clientFailure(), and `backup` is the choice of a backup's source. */
+/**
+ * Selects the rules for exit codes: `once` for singleCall(), `admin` for clientFailure(), and `backup` for choosing the member to back up.
+ */
 export type CommandGroup = 'store' | 'once' | 'admin' | 'backup' | 'http';
 
 type Failure = Partial<Pick<ClientError, 'refusal' | 'outcome' | 'grpcName'>> & { kind: ErrorKind; status?: number };
 type Cause = NonNullable<Failure[Exclude<keyof Failure, 'kind'>]> | 'any';
 
-/** The first row that matches counts. Without a row, the kind of the error decides. */
+/** The first matching row wins. If none matches, the error's `kind` decides. */
 const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode | 'by kind'])[] = [
   // The member has not begun the request, so singleCall() may send even a write to the next one.
   [
@@ -16,7 +18,7 @@ const EXIT_CODES: readonly (readonly [CommandGroup, readonly Cause[], ExitCode |
     ['NoLeader', 'NoRoom', 'Starting', 'TooManyRequests', 'RateLimited', 'NotSupportedForLearner'],
     EXIT.unavailable,
   ],
-  // A limit, such as that of failed logins, and a corruption alarm refuse the request for good.
+  // A limit, such as that of failed logins, and a corruption alarm refuse the request permanently.
   ['once', ['RESOURCE_EXHAUSTED', 'DATA_LOSS'], EXIT.failed],
   ['admin', ['invalid'], EXIT.usage],
   ['admin', ['UNAVAILABLE'], 'by kind'],

@@ -11,7 +11,7 @@ import { loginHeaders } from './credentials.js';
 import { exitCodeOf } from './exit-codes.js';
 import { callSecurity } from './tls-options.js';
 
-/** Time after which the next endpoint is probed too, as in the client's search. */
+/** Time after which the next endpoint is probed too, as in the client's endpoint selection. */
 const HEAD_START_MS = 500;
 const SILENT = 'no response in time';
 
@@ -26,7 +26,7 @@ export interface MemberRequest {
   readonly triesNext?: (status: number) => boolean;
 }
 
-/** Asks one member, and waits for its rate limit until the timeout. Rejects with a RequestFailure. */
+/** Sends a request to one member, and retries rate-limited requests until the timeout. Rejects with a RequestFailure. */
 export async function ask(
   { addresses, tls, credentials, timeoutMs }: Reach,
   address: string,
@@ -70,8 +70,8 @@ async function firstAwake(reach: Reach, addresses: readonly string[]): Promise<s
 }
 
 /**
- * Tries each endpoint once, the silent ones last, and resolves with the first result. Any error other than TryNext ends the search. The
- * last endpoint needs no probe unless `probesLast` is set.
+ * Tries each endpoint once, the unresponsive ones last, and resolves with the first result. Any error other than TryNext ends the search.
+ * The last endpoint needs no probe unless `probesLast` is set.
  */
 export async function failOver<Result>(
   reach: Reach,

@@ -39,7 +39,10 @@ function socketAt(given: string): string {
   throw new CliFailure(EXIT.usage, `${shown} is neither a shared data directory nor its socket`);
 }
 
-/** Returns a path that fits a socket address. It leads through the data directory, because each host makes the socket's folder anew. */
+/**
+ * Returns a path that fits a socket address. It leads through the data directory, because each host process recreates the socket's
+ * directory.
+ */
 function shortened(socket: string): string {
   if (Buffer.byteLength(socket) <= SOCKET_PATH_BYTES_MAX) return socket;
   if (operatingSystem().hasProc && socket.endsWith(HOST_SOCKET)) {

@@ -10,10 +10,12 @@ import { isShared, settingsOf, storeFailure } from './client.js';
 import type { Reach } from './client-command.js';
 import { loginHeaders } from './credentials.js';
 
-/** Time for the first dial. It grows with each further one, so that a member that is merely slow is reached too. */
+/** Timeout of the first connection attempt. It grows with each retry, so that a slow member is reached too. */
 const DIAL_MS = 2_000;
 
-/** Returns a connected client, or the reason why there is none. A lone address that stays silent is dialled again: it may be a balancer's. */
+/**
+ * Returns a connected client, or the reason why there is none. Retries if the only endpoint times out, because it may be a load balancer.
+ */
 async function connected(reach: Reach, deadlineMs: number): Promise<Client | string> {
   for (let connectTimeoutMs = DIAL_MS; ; connectTimeoutMs += DIAL_MS / 2) {
     const begunMs = performance.now();
@@ -29,8 +31,8 @@ async function connected(reach: Reach, deadlineMs: number): Promise<Client | str
 }
 
 /**
- * Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the timeout, and a write is applied once.
- * `reasons` are the failures of endpoints that `reach` no longer lists.
+ * Makes one gRPC call. Fails at once if no endpoint can be reached. Otherwise the client repeats the call until the timeout, and a write is
+ * applied once. `reasons` are the failures of endpoints that `connection` no longer lists.
  */
 export async function singleCall<Request, Response>(
   reach: Reach,
@@ -46,18 +48,19 @@ export async function singleCall<Request, Response>(
     const { failOver } = await import('./http.js');
     const timeoutMs = addresses.length > 1 ? reach.timeoutMs : Math.max(1, deadlineMs - performance.now());
     const rest = { ...reach, timeoutMs };
-    // The search also fails at a frozen member. A write that was sent there would have an unknown outcome.
+    // Probe even the last endpoint: connecting may have failed because the member is frozen, and a write sent there would have an unknown
+    // outcome.
     return await failOver(rest, (address) => callAsJson(rest, address, method, request), { probesLast: true, reasons });
   }
   try {
-    // The call carries the password, because a token needs a leader, which a serializable read must do without.
+    // Send the password with the call. Getting a token needs a leader, and a serializable read must work without one.
     return await client.call(method, request, { metadata: loginHeaders(credentials) });
   } catch (error) {
     if (!(error instanceof ClientError)) throw error;
     const address = error.endpoint?.replace(/^https?:\/\//, '') ?? addresses.join();
     const failure = attemptFailure(address, error);
     if (!(failure instanceof TryNext)) throw failure;
-    // The client gives up at a timeout or a rate limit, but each endpoint has its own.
+    // The client gives up on a timeout or a rate limit. Both apply per endpoint, so try the other endpoints.
     const others = addresses.filter((one) => one.toLowerCase() !== address.toLowerCase());
     const goesOn = error.grpcName !== 'UNAVAILABLE' && others.length > 0 && others.length < addresses.length;
     if (!goesOn) throw noneServed([...reasons, failure.message]);
@@ -92,7 +95,7 @@ async function callAsJson<Request, Response>(
   }
   const { code: grpcCode, message } = failure;
   if (typeof grpcCode !== 'number' || typeof message !== 'string') {
-    // A full member refuses in plain text, before its gateway sees the request.
+    // A member at its capacity limit refuses in plain text, before its gateway sees the request.
     if (refusal === 'NoRoom') throw new TryNext(`${address}: ${plainMessage(body.trim())}`);
     if (!PROXY_FAILURES.has(status)) throw new CliFailure(EXIT.failed, 'this is not a Quorate member');
     const outcome = isRepeatable ? 'rejected' : 'unknown';

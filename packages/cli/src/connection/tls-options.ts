@@ -84,7 +84,7 @@ function read(name: string): ReadFile {
 }
 
 function pairIn(cert: ReadFile, key: ReadFile, io: Pick<CliIo, 'err'>): Pick<TlsOptions, 'cert' | 'key'> {
-  // An unfit certificate is only a warning, because a server may not ask for any.
+  // A certificate that is unusable for client authentication is only a warning, because a server may not ask for any.
   const warning = unfitness(cert.name, checkPair(cert, key)[0], 'clientAuth');
   if (warning !== undefined) io.err(`warning: ${warning}\n`);
   return { cert: cert.content, key: key.content };

@@ -87,7 +87,7 @@ export async function runEtcdCommand(
   }
 }
 
-/** Returns the commands that move this member, if its directory holds etcd's data and none of Quorate's. */
+/** Returns the commands that migrate this member from etcd, if its directory holds etcd's data and none of Quorate's. */
 async function adviceForEtcdData(plan: EtcdCommandPlan): Promise<string | undefined> {
   if (!plan.ok) return undefined;
   const { raftStoreDir: dir = '', raftNodeId: name = '' } = plan.config;

@@ -1,5 +1,5 @@
 /**
- * Reads the YAML file of `--config-file` into the values of flags. As in etcd, most keys are the names of flags, those of TLS stand in two
+ * Reads the YAML file of `--config-file` into the values of flags. As in etcd, most keys are the names of flags, TLS keys are in two
  * sections, and durations are nanoseconds.
  *
  * A message gives the line, and the key if it is one of etcd's. It never holds other text of the file, which may be a secret.
@@ -22,7 +22,7 @@ const TLS_KEYS = [
   'auto-tls',
 ];
 
-/** The flag for each key of a section. */
+/** Maps each nested YAML key (`section.key`) to its flag. */
 const SECTION_FLAGS: ReadonlyMap<string, string> = new Map([
   ...TLS_KEYS.map((key) => [`client-transport-security.${key}`, key] as const),
   ...TLS_KEYS.map((key) => [`peer-transport-security.${key}`, `peer-${key}`] as const),
@@ -48,11 +48,11 @@ const REFUSED_KEYS: ReadonlyMap<string, string> = new Map([
   ['peertlsinfo', 'use peer-transport-security, and peer-crl-file at the top level'],
 ]);
 
-/** The keys that keep out a client or a peer with no certificate, or with the wrong one. */
+/** Matches the keys that configure certificate checks of clients and peers. */
 const PROTECTING = /(?:transport-security|client-cert-auth|trusted-ca-file|allowed-cn|allowed-hostname|crl-file)$/;
 
 const NANOSECONDS_PER_MS = 1e6;
-/** Every word of etcd's keys. */
+/** All of etcd's key and section names. */
 const KEY_NAMES: ReadonlySet<string> = new Set(
   [...SECTION_FLAGS.keys(), ...REFUSED_KEYS.keys(), ...flagsByName.keys()].flatMap((key) => key.split('.')),
 );
@@ -103,7 +103,7 @@ function textIn(path: string, files: SettingsFiles): string | { readonly problem
   }
 }
 
-/** Warns of a key of TLS that a lost line end has made part of a comment. A comment that begins with the key is meant. */
+/** Warns if a missing line break has made a TLS key part of a comment. A comment that begins with the key is taken as deliberate. */
 function* commentedKeys(text: string, { file, values }: Reading): Generator<string> {
   const unset = TLS_KEYS.filter((key) => !values.has(key) || !values.has(`peer-${key}`));
   for (const [at, line] of text.split(/\r\n?|\n/).entries()) {
@@ -166,7 +166,10 @@ function readEntry(key: string, { name, line, items }: YamlSetting, reading: Rea
   }
 }
 
-/** Returns etcd's keys in a value. A colon without a space counts only behind a key with a dash, because `proxy:2379` may be a host. */
+/**
+ * Finds etcd key names inside a value, which suggest a missing line break. A colon without a space counts only after a key with a dash,
+ * because `proxy:2379` may be a host.
+ */
 function keysIn(text: string): readonly string[] {
   const spaced = ` ${text.toLowerCase().replace(/\s/g, ' ')} `;
   return [...KEY_NAMES].filter(
@@ -190,13 +193,13 @@ function whyUnknown(key: string): string {
   return near === undefined ? 'etcd has no such key' : `etcd has no such key; did you mean ${near}?`;
 }
 
-/** Returns the value as the flag takes it. */
+/** Converts a YAML value to the flag's command-line text. */
 function textOf(flag: EtcdFlag, items: YamlSetting['items']): string | { readonly problem: string } {
   if (items === undefined) return { problem: 'has an invalid value; allowed: a value or a list of values' };
   if (!items.every(({ source }) => isDecoded(source))) return { problem: 'is not UTF-8: save the file as UTF-8' };
   const { kind } = flag;
   if (kind === 'text' || kind === 'urls') {
-    // Neither reading is safe: release 0.6.0 kept the data of `data-dir: 3.10` in 3.1.
+    // Refuse text that YAML changes when parsing it. Neither form is safe to use: release 0.6.0 kept the data of `data-dir: 3.10` in 3.1.
     const isChanged = items.some(({ value, source }) => typeof value !== 'string' && String(value) !== source);
     if (isChanged) return { problem: 'is a text that YAML reads as a number or a boolean: put quotes around it' };
   } else if (items.some(isOctal)) return { problem: 'begins with 0, which makes it octal for etcd: remove the 0' };
@@ -205,12 +208,12 @@ function textOf(flag: EtcdFlag, items: YamlSetting['items']): string | { readonl
   return problemOf(flag, text) === undefined ? text : { problem: `has an invalid value; allowed: ${allowed}` };
 }
 
-/** Whether a number is another one in YAML 1.1. */
+/** Whether YAML 1.1, which etcd uses, would read this number as octal and get a different value. */
 function isOctal({ value, source }: Item): boolean {
   return (typeof value === 'bigint' || source.includes('_')) && /^[+-]?0+[1-7][0-7]+$/.test(source.replaceAll('_', ''));
 }
 
-/** etcd reads YAML 1.1, which has more words for booleans, and groups of digits. */
+/** Normalizes one value. etcd reads YAML 1.1, which also accepts yes/no/on/off as booleans, and underscores in numbers. */
 function itemText({ kind }: EtcdFlag, { value }: Item): string {
   const text = String(value);
   if (kind === 'text' || kind === 'urls') return text;

@@ -35,7 +35,8 @@ const SEVERAL = [
 ];
 
 export function moveAdvice({ dir: given, database, name, token, listed }: MovingMember): string {
-  // The flag names the members of the day on which this one joined. On kubeadm's first node, it lists that node alone.
+  // Prefer etcd's stored member list: --initial-cluster lists only the members at the time this one joined. On kubeadm's first node, it
+  // lists that node alone.
   const stored = storedMembers(database);
   const members = stored.length > 1 || stored[0]?.name === name ? stored : listed;
   const isAlone = members.length === 1;
@@ -49,7 +50,7 @@ export function moveAdvice({ dir: given, database, name, token, listed }: Moving
     `--initial-cluster-token=${token}`,
   ];
   const commands = [
-    // Pasted a second time, the commands would put the old snapshot in the place of the member's newer data.
+    // Guards against a second run, which would replace the member's newer data with the old snapshot.
     ['test', '-d', `${dir}/member`],
     ['quorate', 'snapshot', 'restore', isAlone ? dir : SNAPSHOT_FILE, ...flags],
     ['mv', dir, kept],
@@ -78,7 +79,7 @@ function storedMembers(database: string): readonly ListedMember[] {
   }
 }
 
-/** `mv` would move a directory into an existing one. */
+/** Returns a path that does not exist yet, because `mv` would move a directory into an existing one. */
 function unused(path: string): string {
   let free = path;
   for (let count = 2; existsSync(free); count++) free = `${path}-${count}`;

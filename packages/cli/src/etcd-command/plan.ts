@@ -186,7 +186,7 @@ function readLogins(reader: EtcdFlagReader): { readonly authToken: string; reado
   return { authToken: text, bcryptCost };
 }
 
-/** Reads a flag of etcd that takes the same values as its setting. */
+/** Reads the etcd flag that corresponds to a Quorate setting, with that setting's parser. */
 function readSetting<T>(
   reader: EtcdFlagReader,
   { etcd = '--', kind }: Setting<T>,
@@ -199,7 +199,10 @@ function readSetting<T>(
   return value;
 }
 
-/** Other QUORATE_* variables are ignored in silence. These are not, because the operator would believe that a port is protected. */
+/**
+ * Refuses or warns about security variables that only `quorate serve` supports. Ignoring them silently, like other QUORATE_* variables,
+ * would let the operator believe that a port is protected.
+ */
 function refuseSecureStart(reader: EtcdFlagReader, env: Environment): void {
   const givenOf = (secret: string): string[] => [secret, `${secret}_FILE`].filter((name) => env[name] !== undefined);
   for (const name of givenOf(settings.joinToken.name)) {

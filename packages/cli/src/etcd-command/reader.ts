@@ -1,6 +1,6 @@
 /**
  * Provides typed access to etcd's flags, and collects errors and warnings. A message about a flag's text goes through refuse() or warn(),
- * which show the text only if it was typed on the command line. In a file or a variable, a slip may have made a secret part of it.
+ * which show the text only if it was typed on the command line. In a file or a variable, a typo may have made a secret part of it.
  */
 import { bindProblem, boolean, parseDurationMs, parseUrls, type Url } from '@quorate/server/config';
 import { SettingsFiles } from '../common/settings-files.js';
@@ -34,8 +34,8 @@ export class EtcdFlagReader {
   }
 
   /**
-   * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and holds nothing of its text.
-   * `typed` is the message for the command line, where etcd has its own words.
+   * Returns a message about the flags `names`. `problem` continues a sentence that begins with a flag, and must not contain the flag's
+   * value. `commandLineMessage` is used instead for a flag on the command line, to match etcd's wording.
    */
   message(names: string | readonly string[], problem: string, typed?: string): string {
     const [first = '', ...others] = [names].flat();
@@ -82,7 +82,7 @@ export class EtcdFlagReader {
     return this.given(name) === undefined ? `experimental-${name}` : name;
   }
 
-  /** Reads a duration whose flag has both spellings. */
+  /** Reads a duration flag, with or without the prefix `experimental-`. */
   durationMs(name: string): number {
     return parseDurationMs(this.text(this.spellingOf(name))) ?? 0;
   }

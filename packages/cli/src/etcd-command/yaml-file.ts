@@ -1,10 +1,10 @@
 /**
- * Parses YAML as etcd does. etcd's parser follows YAML 1.1, which has more line ends than 1.2, and it is lax about indentation. Messages
- * give the line and never the parser's own words, which quote the file.
+ * Parses YAML as etcd does. etcd's parser follows YAML 1.1, which has more line break characters than 1.2, and it is lax about indentation.
+ * Messages give the line and never the parser's own message, which quotes the file.
  */
 import { type Document, isAlias, isMap, isScalar, isSeq, LineCounter, parseAllDocuments, type YAMLMap } from 'yaml';
 
-/** A value as YAML has understood it, and as it was written. */
+/** A parsed YAML scalar and its source text. */
 export interface Item {
   readonly value: unknown;
   readonly source: string;
@@ -13,7 +13,7 @@ export interface Item {
 export interface YamlSetting {
   readonly name: string;
   readonly line: number;
-  /** The value, or those of a list. Undefined for anything nested. */
+  /** The single value, or a list's items. Undefined for anything nested. */
   readonly items: readonly Item[] | undefined;
   /** Returns the entries of a mapping. Undefined for any other value. */
   readonly section: (() => readonly YamlSetting[]) | undefined;
@@ -27,13 +27,16 @@ export interface YamlFile {
 }
 
 const LINE_END = /\r\n?|[\x85\u2028\u2029]/g;
-/** A comment would swallow a key behind one of these characters, which come from another encoding or look like a line end. */
+/**
+ * Matches a key after a control character that comes from another encoding or only looks like a line break. A preceding comment would
+ * swallow that key.
+ */
 const HIDDEN_KEY = /[\0\v\f][^\0\v\f:]*:/;
 const QUOTED = String.raw`"(?:[^"\\]|\\[^])*"|'(?:[^']|'')*'`;
 /** Matches a key with a value in quotes or brackets, which may span lines. */
 const ENCLOSED = new RegExp(String.raw`^( *)[\w-]+: +(?:${QUOTED}|\[[^[\]]*\]|\{[^{}]*\})`, 'gm');
 
-/** Returns the file's content, or the end of a sentence that says why it has none. */
+/** Returns the parsed file, or an error message to append to the file's name. */
 export function parseYaml(content: string): YamlFile | string {
   const text = content.replace(LINE_END, '\n');
   const hidden = text.split('\n').findIndex((line) => HIDDEN_KEY.test(line));
@@ -106,7 +109,7 @@ function entriesOf(map: YAMLMap, document: Document, lineOf: (offset: number) =>
       section: isMap(node) ? () => entriesOf(node, document, lineOf) : undefined,
     });
   }
-  // A mapping's own keys go before merged ones, and an earlier merge before a later one.
+  // A mapping's own keys override merged ones, and an earlier merge overrides a later one.
   const names = new Set(own.map(({ name }) => name));
   return [...merged.filter(({ name }) => !names.has(name) && names.add(name)), ...own];
 }

@@ -27,7 +27,7 @@ export class Batches {
   readonly #sent = new Set<Promise<void>>();
   /** Keys that are queued or in flight. Before such a key is written again, all pending writes must finish, so that the last value wins. */
   readonly #keys = new Set<string>();
-  /** The keys of queues' groups, which are written last and in order. */
+  /** Keys that belong to a queue's job groups. They are written last, in job order. */
   readonly #ofGroups = new Map<string, KeyToWrite>();
   readonly #packer = new TransactionPacker<KeyToWrite>({
     writesMax: KEYS_MAX,

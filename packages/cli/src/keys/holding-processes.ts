@@ -26,7 +26,7 @@ interface ListedProcess {
 export interface CommandProcesses {
   /** Ends the command and its descendants. Resolves with false if only the command itself could be ended. */
   end(): Promise<boolean>;
-  /** Ends them at once, without waiting. */
+  /** Kills the command and its descendants without a grace period. */
   kill(): void;
 }
 

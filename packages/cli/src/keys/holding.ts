@@ -165,7 +165,7 @@ async function whileHeld(
   return code ?? 128 + (name === null ? 0 : constants.signals[name]);
 }
 
-/** Node.js throws some errors of a start instead of emitting them, such as the one for a script that Windows cannot run by itself. */
+/** Starts the command. spawn() throws some errors instead of emitting them, for example for a script that Windows cannot run directly. */
 function started(...given: Parameters<typeof startCommand>): ReturnType<typeof startCommand> {
   try {
     return startCommand(...given);

@@ -2,11 +2,12 @@
  * Reads the input of `quorate import`: a sequence of JSON values, each of which may span lines. Their fields tell the formats apart:
  *
  * - `quorate export`: one object for each key, with text in `key` and `value`, or bytes in `keyBase64` and `valueBase64`.
- *   A job's place in its group also has `order`. Without that field, the producers' clocks order the group.
+ *   A key that holds a queue job's position in its group also has `order`. Without that field, the producers' clocks order the group.
  * - `etcdctl get -w json`: an object with `header` and `kvs`. An entry has revisions, and its key and value are base64.
  * - `consul kv export` and Consul's HTTP API: an array. An entry has `flags`, and its value is base64.
  *
- * Entries of the last two are also read one by one, as `jq` prints them. An array of the first is read unless all its values may be base64.
+ * Entries of the last two are also read one by one, as `jq` prints them. An array of Quorate's entries is accepted too, unless every value
+ * could be base64.
  */
 import { endOfString } from '@quorate/proto';
 import { TextFileError } from '@quorate/server/config';
@@ -14,7 +15,7 @@ import type { KeyToWrite } from './batches.js';
 
 type Fields = Readonly<Record<string, unknown>>;
 
-/** Counts of what the store cannot take over from another system's export. */
+/** Counts of the data in another system's export that cannot be imported. */
 export interface Omissions {
   /** Keys that belong to a lease or a session. The export lacks their remaining time, and without it a lock would be held for ever. */
   leased: number;
@@ -116,7 +117,7 @@ function isOwn({ value }: Fields): boolean {
   return typeof value !== 'string' || value.length % 4 !== 0 || /[^A-Za-z\d+/=]/.test(value);
 }
 
-/** Splits a document into its entries, each with its place for messages. */
+/** Splits a document into its entries, each with its location for error messages. */
 function partsOf(value: unknown, place: string): readonly (readonly [Fields, string])[] {
   const whole = fieldsOf(value);
   const isAnswer = !('key' in whole || 'keyBase64' in whole) && ('header' in whole || 'kvs' in whole);
@@ -137,11 +138,11 @@ function partsOf(value: unknown, place: string): readonly (readonly [Fields, str
   throw wrong(first[1], `does not show how its value is encoded: ${advice}`);
 }
 
-/** Returns undefined for an entry that is left out. */
+/** Converts one JSON entry. Returns undefined for a key of an etcd lease or Consul session, which is skipped. */
 function entryOf(fields: Fields, place: string, omissions: Omissions): KeyToWrite | undefined {
   const read = (name: string, isBase64: boolean, absent?: string): Buffer =>
     bytesOf(fields[name] ?? absent, name, isBase64, place);
-  // Both systems write base64 in one way only. Any other text was decoded by a script, or belongs to an entry with similar fields.
+  // etcd and Consul always write canonical base64. Any other text was decoded by a script, or belongs to an entry with similar fields.
   const foreign = (name: string, absent?: string): Buffer => {
     const text = read(name, false, absent).toString();
     const bytes = Buffer.from(text, 'base64');
@@ -179,7 +180,7 @@ function bytesOf(text: unknown, name: string, isBase64: boolean, place: string):
     if (/\p{Surrogate}/u.test(text)) throw wrong(place, `has half of a surrogate pair in "${name}"`);
     return Buffer.from(text);
   }
-  // Buffer.from() skips what is not base64, and would make other bytes of a damaged text.
+  // Validate first: Buffer.from() skips invalid base64 characters, and would silently return wrong bytes.
   const digits = text.replace(/[\r\n]/g, '').replace(/==?$/, '');
   if (/[^\w+/-]/.test(digits) || digits.length % 4 === 1) throw wrong(place, `needs base64 as "${name}"`);
   return Buffer.from(digits, 'base64');

@@ -54,7 +54,7 @@ export interface WatchCommandOptions extends ClientFlags {
   readonly revision?: number;
 }
 
-/** Prints changes until the program is stopped, or nobody reads them. */
+/** Prints changes until the program is stopped, or standard output is closed. */
 export async function watch(io: CliIo, name: string, options: WatchCommandOptions): Promise<void> {
   const key = bytesOfArgument(name);
   const start = options.revision === undefined ? {} : { startRevision: options.revision };
@@ -114,7 +114,7 @@ async function* withExpiry(
       if (time === undefined) return { key, value, ...(sequenceOf({ key, value }) !== 0 && { modRevision }) };
       // Add one second, because the store rounds the remaining TTL down and an imported key must not expire early.
       const seconds = Math.min(time.TTL + 1, time.grantedTTL);
-      // An import grants each lease that it finds, and granted leases are limited to a million. A key's own lease needs no id.
+      // Omit the id of a per-key TTL lease: an import grants every lease id that it finds, and granted leases are limited to a million.
       if (seconds > 0) return { key, value, ...(!time.ofKey && { lease }), ttlMs: 1000 * seconds };
       omitted.count += 1;
       return [];

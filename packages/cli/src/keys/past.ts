@@ -7,7 +7,7 @@ import type { PastOptions } from './past-options.js';
 /** The cluster's history does not have the state of that time. */
 export class BeforeHistory extends CliFailure {}
 
-/** The member has evidence that a wrong clock has spoilt the time. */
+/** Thrown if the member reports that a wrong clock has made its revisions' timestamps unreliable. */
 export class WrongClock extends CliFailure {}
 
 interface Response {
@@ -16,12 +16,15 @@ interface Response {
   readonly earliestMs?: unknown;
 }
 
-/** Returns the start of the second, because revisions have their dates to the second. */
+/** Rounds down to the second, the resolution of revisions' timestamps. */
 export function wholeSecond(dateMs: number): number {
   return dateMs - (dateMs % 1000);
 }
 
-/** Returns undefined for the present. For `--at`, prints the moment that was understood and its revision on standard error. */
+/**
+ * Resolves `--revision` or `--at` to a revision; undefined if neither is given. For `--at`, prints the parsed time and its revision on
+ * standard error.
+ */
 export async function revisionOf(context: Context, { revision, at }: PastOptions): Promise<number | undefined> {
   if (at === undefined) return revision;
   const moment = momentOf(wholeSecond(at));
@@ -36,7 +39,7 @@ export async function revisionOf(context: Context, { revision, at }: PastOptions
     throw new BeforeHistory(EXIT.failed, `the history does not reach ${moment}: it begins at ${momentOf(earliestMs)}`);
   }
   if (error === 'forced') throw new BeforeHistory(EXIT.failed, errorTextOf(response));
-  // Earlier releases keep every route that they do not know for root, so they refuse other users.
+  // Status 403 may also mean an older release, which requires root for every unknown route.
   const reason = [200, 403, 404].includes(response.status)
     ? `--at needs Quorate 0.6.0 or later, and this server does not report the times of revisions (${response.status === 403 ? errorTextOf(response) : `HTTP ${response.status}`})`
     : errorTextOf(response);

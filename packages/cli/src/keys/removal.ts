@@ -1,4 +1,4 @@
-/** `quorate del --prefix` and `quorate compact`: the two steps that make room in a store. */
+/** `quorate del --prefix` and `quorate compact`: the two steps that free space in a store. */
 import { bytesOfArgument } from '../common/argument-bytes.js';
 import { CliFailure, type CliIo, EXIT, print } from '../common/io.js';
 import { withStore } from '../connection/client.js';

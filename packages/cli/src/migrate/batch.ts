@@ -93,7 +93,7 @@ export class CopyBatch {
   }
 }
 
-/** The target's limit is etcd's own, or that of gRPC for a still larger request. */
+/** Whether the target refused a request for its size, under either etcd's limit or gRPC's larger one. */
 function isTooLarge(error: unknown): boolean {
   return error instanceof ClientError && error.code === 'request-too-large';
 }

@@ -41,9 +41,12 @@ const STEPS: Readonly<Record<MigrationProgress['phase'], ProgressStep>> = {
   follow: { label: 'following', unit: 'changes' },
   verify: { label: 'comparing source and target' },
 };
-/** A target has no HTTP API if it responds this many times over gRPC, and never over HTTP. Fewer could be a restart between the two. */
+/**
+ * Number of HTTP failures, while gRPC works, after which the target is assumed to have no HTTP API. Fewer could be caused by a restart
+ * between the two requests.
+ */
 const SILENCES_MAX = 3;
-/** Statuses of a target that can raise its revision, but does not. */
+/** HTTP statuses with which the target refuses to raise its revision for lack of permission. */
 const DENIALS: ReadonlySet<number> = new Set([401, 403]);
 const RESTART =
   'restart all clients of the source, or their watches may wait for ever and a stale compare-and-set may succeed';
@@ -201,7 +204,7 @@ function displayOn(display: ProgressLine): (progress: MigrationProgress) => void
   };
 }
 
-/** Without a terminal, progress is a line each REPORT_MS, for a log. */
+/** Prints progress as one log line every REPORT_INTERVAL_MS. Used without a terminal. */
 function reporter(io: CliIo): (progress: MigrationProgress) => void {
   let saidMs = -Infinity;
   return ({ phase, revision, sourceRevision, changes, keysLeft, leases }) => {

@@ -31,8 +31,9 @@ export class TargetDifference {
   readonly #others: SourceKey[] = [];
 
   /**
-   * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`. If the
-   * target's revision `isRaised` above the source's, the keys to which an earlier run gave a lower revision are written again.
+   * `target` holds the target cluster's keys by name. An earlier run has already copied the source's changes up to `copiedRevision`.
+   * `isRaised` means that the target's revision was raised above the source's; the keys to which an earlier run gave a lower revision are
+   * then written again.
    */
   constructor(target: Map<string, TargetKey>, copiedRevision: number, isRaised: boolean) {
     this.#isRaised = isRaised;

@@ -2,7 +2,10 @@
 import type { Client } from '@quorate/client';
 import { SERVICES } from '@quorate/proto';
 
-/** Maps the description of each user, role, permission and role of a user to the call that removes it. Each follows what it refers to. */
+/**
+ * Maps the description of each user, role, permission and role assignment to the call that removes it. An entry comes after the user or
+ * role that it refers to.
+ */
 export type Grants = ReadonlyMap<string, () => Promise<unknown>>;
 
 export async function grantsOf(client: Client): Promise<Grants> {
@@ -27,7 +30,7 @@ export async function grantsOf(client: Client): Promise<Grants> {
   return grants;
 }
 
-/** Removes from the target what it has gained since it had only the grants `own`, unless the source still has it. */
+/** Revokes the target's grants that the source no longer has, except the `preexisting` ones from before the migration. */
 export async function revokeOutdated(source: Client, target: Client, own: Grants): Promise<void> {
   const wanted = await grantsOf(source);
   for (const [grant, remove] of [...(await grantsOf(target))].toReversed()) {

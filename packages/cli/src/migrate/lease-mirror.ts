@@ -94,8 +94,8 @@ export class LeaseMirror {
   }
 
   /**
-   * Calls look() while `work` is pending, because a step that outlasts a TTL would otherwise cost the lease's keys. Afterwards it checks
-   * every lease, because no later poll would bring a renewal that the source has acknowledged since the last one.
+   * Polls the leases while `work` runs, so that none expires in the target during a long step. Then checks every lease once more, because
+   * no later poll would copy the source's latest renewals.
    */
   async during<T>(work: Promise<T>): Promise<T> {
     const ended = Promise.allSettled([work]).then(() => true);

@@ -86,7 +86,7 @@ const LOOK_MS = 500;
  * seen slightly newer source revisions than the migration has.
  */
 const REVISION_MARGIN = 1_000;
-/** Extra revisions of each raise during the copy, so that a busy source needs few raises. */
+/** Extra revisions added whenever the target's revision is raised during the copy, so that a busy source needs few raises. */
 const REVISION_HEADROOM = 100_000;
 /**
  * The migration gives up after this many consecutive restarts without progress. It restarts when the source compacts unread revisions or
@@ -129,7 +129,7 @@ export class Migration {
     };
     let raisedAbove = 0;
     const onAccepted = async (): Promise<void> => {
-      // The raise comes first, so that a target that refuses it gets no users and no progress marker.
+      // Raise the revision first, so that a target that refuses it gets no users and no progress marker.
       raisedAbove = await raise(options, from.revision);
       await options.onAccepted?.();
     };
@@ -357,7 +357,7 @@ export class Migration {
     if (onVerified !== undefined) await this.#leases.during(onVerified());
     if (this.#leases.takeLoss()) return undefined;
     const { revision } = await persistently(() => source.kv.range({ countOnly: true }));
-    // The progress marker goes last, so that the same command continues if this raise fails.
+    // Delete the progress marker last, so that the same command can resume if raising the revision fails.
     if (this.#raisedAbove !== Infinity) await this.#options.raiseRevision?.(revision + REVISION_MARGIN);
     await this.#target.finish();
     const { revision: targetRevision } = await persistently(() => target.kv.range({ countOnly: true }));
@@ -392,12 +392,18 @@ interface Pace {
   left: number;
 }
 
-/** The changes of one revision may take several transactions, so the places of a queue's group must come in the group's order. */
+/**
+ * Orders by revision, then by a queue job's position in its group. One revision's changes may be split over several transactions, which
+ * must keep the job order.
+ */
 function byChange(one: KeyValue, other: KeyValue): number {
   return one.modRevision - other.modRevision || sequenceOf(one) - sequenceOf(other);
 }
 
-/** A part does not end among the places that a group got in one revision, because only their values put them in order. */
+/**
+ * Splits the keys into chunks. A queue group's keys of one revision stay in one chunk, because they can only be ordered by their values,
+ * which are fetched per chunk.
+ */
 function* parts(listed: readonly SourceKey[]): Generator<readonly SourceKey[], void, undefined> {
   let part: SourceKey[] = [];
   for (const key of listed) {

@@ -93,7 +93,8 @@ async function loginRefusal(source: Client, name: string): Promise<RefusalCode |
 }
 
 async function grant({ auth }: Client, role: string, { access, key, rangeEnd }: Permission): Promise<void> {
-  // etcd 3.4 stores a range from the empty key, which allows nothing there. The client would take that key for the first one.
+  // etcd 3.4 can store a permission that starts at the empty key and grants nothing. Skip it: the client would read it as starting at the
+  // first key.
   if (key.length === 0) return;
   if (rangeEnd.length === 0) await auth.grantPermission(role, access, { key });
   else if (rangeEnd.equals(END_OF_KEYS)) await auth.grantPermission(role, access, { from: key });

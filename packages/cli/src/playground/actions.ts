@@ -1,4 +1,4 @@
-/** Carries out the person's clicks on a cluster, and says what each one did. */
+/** Applies the user's actions from the playground page to the cluster, and reports what each did. */
 
 import { operatingSystem } from '@quorate/io/node';
 import { RequestFailure, send } from '@quorate/server/calling';
@@ -158,7 +158,7 @@ export class Actions {
     if (listed.filter((one) => one.voter && one.name !== name).length < MEMBERS_MIN) {
       throw new ActionRefused(`The playground keeps at least ${MEMBERS_MIN} voters.`);
     }
-    // A member that is removed stops, and could not respond.
+    // Send the request to another member: the removed one stops, and could not respond.
     const asked = running.find((one) => one !== member);
     if (asked === undefined || state.leader === undefined) {
       throw new ActionRefused(`${name} cannot be removed without a leader: a removal is an entry in the log.`);

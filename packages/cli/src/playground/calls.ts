@@ -1,4 +1,4 @@
-/** The calls that the page's Playground area makes. */
+/** The API calls behind the web UI's Playground page. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type BareContext, checks, conflict, type PageCallTable, stream, write } from '@quorate/server/page';
 import type { PlaygroundCalls, PlaygroundUpdate } from '@quorate/ui/protocol/playground';

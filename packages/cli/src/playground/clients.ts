@@ -1,6 +1,6 @@
 /**
  * The playground's clients: a writer that counts upwards, and a reader for each member. They use the HTTP API and never retry, so that the
- * page shows each outcome as a client meets it.
+ * page shows each outcome as a client sees it.
  */
 import { type ClientRequest, type ClientResponse, RequestFailure, send } from '@quorate/server/calling';
 import type { PlaygroundClients, ReadConsistency, WriteOutcome } from '@quorate/ui/protocol/playground';
@@ -8,7 +8,7 @@ import { PlaygroundJudge } from './judge.js';
 import type { MemberProcess } from './member.js';
 
 const WRITE_EVERY_MS = 750;
-/** This interval does not divide the writer's, so that reads meet writes at all stages. */
+/** Not a divisor of the write interval, so that reads overlap writes at every stage. */
 const READ_EVERY_MS = 230;
 const CHECK_EVERY_MS = 1000;
 const LATEST_WRITES = 48;
@@ -18,7 +18,7 @@ type Write = { readonly value: number; readonly via: string; outcome: WriteOutco
 
 export interface ClientsOptions {
   readonly members: () => readonly MemberProcess[];
-  /** A client waits for four election timeouts, by which time a member without a leader has given up. */
+  /** The election timeout. A client waits four times as long, by which time a member without a leader has given up. */
   readonly electionMs: number;
   readonly onViolation: (evidence: string, consistency: ReadConsistency) => void;
 }
@@ -31,7 +31,7 @@ export class Clients {
   readonly #latest: Write[] = [];
   readonly #pendingWrites = new Set<Write>();
   readonly #reading = new Set<MemberProcess>();
-  /** Keys that the clients have left, and that are still to be deleted. */
+  /** Keys that the clients no longer use, waiting to be deleted. */
   readonly #usedKeys: string[] = [];
   #timers: readonly NodeJS.Timeout[] = [];
   #consistency: ReadConsistency = 'linearizable';
@@ -82,8 +82,8 @@ export class Clients {
   }
 
   /**
-   * Every second write goes to a member that takes itself for the leader, so that a leader without a majority collects entries. Few
-   * writes wait at each member, because the checker's work doubles with each concurrent write.
+   * Every second write goes to a member that believes it is the leader, so that a leader without a majority accumulates uncommitted
+   * entries. Few writes wait at each member, because the checker's work doubles with each concurrent write.
    */
   #nextWriter(): MemberProcess | undefined {
     const turn = (this.#turns.write += 1);

@@ -75,7 +75,7 @@ export class PlaygroundCluster {
     return this.#listed.members;
   }
 
-  /** The running members, those that can serve best first. */
+  /** The running members: first the leader, then its followers, then members without a leader. */
   get running(): readonly MemberProcess[] {
     const leader = leaderOf(this.#members);
     const rankOf = (one: MemberProcess): number => (one === leader ? 0 : one.status?.leaderId === 0 ? 2 : 1);
@@ -164,7 +164,7 @@ export class PlaygroundCluster {
       QUORATE_HEARTBEAT_INTERVAL: `${Math.floor(electionMs / 6)}ms`,
       // A wiped member waits this long for a cluster that can admit it.
       SERVICE_RAFT_TIMEOUT: '1h',
-      // Keys that the person adds must not make the key API refuse the writer.
+      // Raise the key limit, so that keys added by the user cannot make the playground's writes fail.
       SERVICE_MAX_MAP_SIZE: '1000000000',
       // The default would let the logs grow for days at the writer's pace.
       QUORATE_SNAPSHOT_LOG_BYTES: String(1024 * 1024),
@@ -188,7 +188,10 @@ export class PlaygroundCluster {
     },
   };
 
-  /** A member can also be removed on the Members page or with the command line, so the list decides who is discarded. */
+  /**
+   * Adopts a newer member list, and discards the members missing from it. They may also have been removed on the Members page or with the
+   * CLI.
+   */
   #list(status: MemberStatus): void {
     const gone = this.#members.filter((member) => has(this.listed, member) && !has(status.members, member));
     this.#listed = status;
@@ -229,7 +232,7 @@ export class PlaygroundCluster {
   }
 }
 
-/** A handshake over a slow link must finish within the members' three seconds. */
+/** Longest delay of a slow link. A handshake must still finish within the members' timeout of three seconds. */
 const SLOW_MS_MAX = 1000;
 const SERIALIZABLE_CAUSE =
   'A serializable read returns the member’s own copy without asking the leader, and that copy can be behind.';

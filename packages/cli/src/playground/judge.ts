@@ -7,7 +7,7 @@
 import { checkKey, type Operation } from '@quorate/simulator';
 import type { LinearizabilityVerdict } from '@quorate/ui/protocol/playground';
 
-/** Number of operations after which the clients leave a key. */
+/** Number of operations after which the clients switch to a new key. */
 export const KEY_OPERATIONS_MAX = 200;
 const NO_VERDICT: LinearizabilityVerdict = { kind: 'linearizable', operations: 0, violations: 0 };
 
@@ -36,7 +36,7 @@ export class PlaygroundJudge {
     return this.#verdict;
   }
 
-  /** Begins a new verdict. The reads so far belong to the old one; the writes stay, because later reads see them. */
+  /** Resets the verdict. Drops the recorded reads, but keeps the writes, because later reads see them. */
   restart(): void {
     this.check();
     for (const operations of this.#histories.values()) {
@@ -72,7 +72,8 @@ export class PlaygroundJudge {
     operation.endedMs = this.#options.nowMs();
     operation.outcome = outcome;
     operation.found = found;
-    // The checker ignores these operations. Without them, the clients keep their key during an outage, and read it again afterwards.
+    // The checker ignores operations without effect. Dropping them keeps the history short during an outage, so the clients read the same
+    // key again afterwards.
     const hasNoEffect = outcome === 'rejected' || (outcome === 'unknown' && operation.kind === 'get');
     if (hasNoEffect) this.#histories.get(operation.key)?.delete(operation);
   }
@@ -97,7 +98,7 @@ export class PlaygroundJudge {
     this.#verdict = { ...this.#verdict, operations: this.#dropped + kept };
   }
 
-  /** Reports and drops each read that violates the history, so that the rest can be judged. Returns false if the rest cannot. */
+  /** Reports and drops each read that violates linearizability, so that the rest can be checked. Returns false if the rest cannot. */
   #checkKey(operations: Set<Operation>): boolean {
     for (;;) {
       const history = [...operations];
@@ -125,7 +126,8 @@ function valueOf({ kind, value, found }: Operation): string | null | undefined {
 function evidenceOf(at: Operation, history: readonly Operation[]): string {
   if (at.kind !== 'get') return `No order of the operations explains the write of ${at.value} through ${at.via}.`;
   const earlier = history.filter((one) => one.outcome === 'ok' && one.endedMs < at.invokedMs);
-  // Values are unique. So a value that shows after the read's value has been in effect has replaced that value for good.
+  // Written values are unique. So if another value was seen after the read's value took effect, the read's value was permanently
+  // overwritten.
   const ends = earlier.filter((one) => valueOf(one) === at.found).map(({ endedMs }) => endedMs);
   const inEffectMs = at.found === null ? -Infinity : Math.min(...ends);
   const proof = earlier.findLast(

@@ -27,7 +27,7 @@ export class MemberProcess {
   peerAddress = '';
   /** The last status that the member reported, unless it has been wiped since. */
   status: MemberStatus | undefined;
-  /** Time at which a leader's message last reached the member, or at which its process started. */
+  /** performance.now() at which a leader's message last reached the member, or at which its process started. */
   heardAtMs = 0;
   readonly #workspace: Workspace;
   readonly #listener: MemberListener;
@@ -140,7 +140,7 @@ export class MemberProcess {
     this.#isPaused = isPaused;
   }
 
-  /** Reads the member's status, unless the previous request is still unanswered. */
+  /** Reads the member's status, unless the previous request is still pending. */
   async poll(): Promise<void> {
     const child = this.#child;
     if (child === undefined || this.#isPaused || this.#isAsked) return;

@@ -1,6 +1,6 @@
 /**
  * Explains what the members do. Every sentence follows from evidence: messages on the links, lines of a member's log, or a change of its
- * status. Nothing is predicted from the person's clicks.
+ * status. Nothing is predicted from the user's clicks.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
 import { memberIdText } from '@quorate/server/common';
@@ -20,7 +20,7 @@ interface Campaign {
   readonly voters: Set<string>;
 }
 
-/** The narrator's notes on one member's current process. */
+/** State that the narrator tracks for one member's current process. */
 interface Notes {
   role: string;
   term: number;
@@ -29,7 +29,7 @@ interface Notes {
   askingSinceMs?: number | undefined;
   /** True once the member has been reported as unable to win. */
   isStuck?: boolean;
-  /** True if the member's next leader is worth a sentence. */
+  /** True if the member restarted, stepped down or was cut off, so that its next leader should be announced. */
   isAway?: boolean;
   /** Term of the last pre-vote whose refusal has been reported. */
   refusedTerm?: number;
@@ -74,7 +74,7 @@ export class Narrator {
     if (message.type === 'vote-response' && message.granted && notes.campaign?.term === message.term) {
       notes.campaign.voters.add(from);
     }
-    // A member whose term is not ahead has only one reason to refuse a pre-vote.
+    // If the responder's term is not higher, a refused pre-vote means that the candidate's log is behind.
     const isBehind = message.type === 'pre-vote-response' && !message.granted && message.term <= notes.term;
     if (!isBehind || notes.role !== 'pre-candidate' || notes.refusedTerm === notes.term) return;
     notes.refusedTerm = notes.term;
@@ -107,7 +107,7 @@ export class Narrator {
     this.#tell('warn', `${name} finds no majority for its pre-vote, and stays in term ${status.term}.`, why);
   }
 
-  /** Takes the newest member list that any member has applied. */
+  /** Announces joins, promotions and removals, given the newest member list that any member has applied. */
   membersChanged(members: readonly MemberInfo[]): void {
     const before = this.#members;
     this.#members = members;

@@ -2,7 +2,8 @@
  * The links between members. Each member advertises the address of a relay in this process, so all Raft traffic passes through here.
  *
  * A connection's hello names its sender, and with that its link. The relay delays or ends the connection as the link's state demands, and
- * decodes a copy of the messages for the narrator. Queries (transport/src/tcp/query.ts of replica) name no sender; they carry only addresses, and pass.
+ * decodes a copy of the messages for the narrator. Queries (transport/src/tcp/query.ts) name no sender; they carry only addresses, and are
+ * always forwarded.
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { nodePlatform } from '@quorate/io/node';

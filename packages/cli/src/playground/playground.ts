@@ -29,7 +29,7 @@ export class Playground {
   /** The id of the latest event or message. */
   #lastId = 0;
   #cluster: PlaygroundCluster;
-  /** Settles when the actions so far are over. */
+  /** Tail of the action queue: settles when all queued actions have finished. */
   #busy: Promise<unknown> = Promise.resolve();
 
   constructor(options: PlaygroundOptions) {

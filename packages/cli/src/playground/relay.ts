@@ -1,23 +1,25 @@
-/** A TCP relay in front of a member's peer port. Its owner decides when each chunk passes: the playground's network, or a benchmark. */
+/**
+ * A TCP relay in front of a member's peer port. The caller (the playground's network, or a benchmark) decides when each chunk is forwarded.
+ */
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 
 export const HOST = '127.0.0.1';
-/** A relay stops reading from a connection while it holds this many of its bytes. */
+/** The relay pauses a connection while more than this many of its bytes are buffered. */
 const HELD_BYTES_MAX = 1024 * 1024;
 
-/** A chunk passes once `due` has resolved, and after all earlier chunks. */
+/** When to forward a chunk: once `due` has resolved, and after all earlier chunks. */
 export interface Passage {
   readonly due: Promise<unknown> | undefined;
   readonly onWritten?: () => void;
 }
 
-/** The owner's rules for one connection. */
+/** Callbacks that decide when to forward one connection's data. */
 export interface RelayRules {
-  /** Takes a chunk for the member. An error ends the connection. */
+  /** Schedules a chunk that travels to the member. Throwing ends the connection. */
   onward(chunk: Buffer): Passage;
   back(): Passage;
-  /** Holds back the news that one side has closed. */
+  /** Returns a promise to wait for before one side's close is passed on to the other. */
   closing?(): Promise<unknown> | undefined;
 }
 
@@ -26,7 +28,7 @@ export class TcpRelay<Rules extends RelayRules = RelayRules> {
   readonly #cuts = new Map<Rules, () => void>();
   #address = '';
 
-  /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and loses the bytes on their way. */
+  /** `port` returns the member's own peer port while it has a process. `cut` ends the new connection, and drops the bytes in flight. */
   static async open<Rules extends RelayRules>(
     port: () => number | undefined,
     routeOf: (cut: () => void) => Rules,
@@ -81,7 +83,7 @@ function forward(source: Socket, target: Socket, route: RelayRules, plan: (chunk
     try {
       planned = plan(chunk);
     } catch {
-      // The bytes are not a member's. The member would close the connection too.
+      // The bytes are not valid peer protocol. The member would close the connection too.
       source.destroy();
       return;
     }

@@ -1,4 +1,4 @@
-/** Small pieces of the playground's sentences. */
+/** Formatting helpers for the playground's explanations. */
 
 const LIST = new Intl.ListFormat('en-GB');
 

@@ -17,7 +17,7 @@ require('node:readline').createInterface({ input: process.stdin }).on('line', (l
   require('node:fs').rmSync(process.argv[1], { recursive: true, force: true, maxRetries: 10 });
 });`;
 
-/** Variables that configure a member. The person's own must not reach the playground's members. */
+/** Variables that configure a member. The playground's members must not inherit them from the user's shell. */
 const SETTING = /^(?:QUORATE|SERVER|SERVICE|ROUTER)_/;
 
 export interface Child {
@@ -38,7 +38,7 @@ export class Workspace {
     this.#program = program;
     const args = ['--input-type=commonjs', '--eval', GUARD, this.dir];
     this.#guard = childOf(spawn(process.execPath, args, { ...APART, stdio: ['pipe', 'ignore', 'ignore'] }));
-    // The playground works without a guard that somebody has killed.
+    // Ignore write errors: the playground keeps working if its cleanup process was killed.
     this.#guard.process.stdin?.on('error', () => {});
   }
 

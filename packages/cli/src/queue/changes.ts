@@ -79,7 +79,8 @@ export async function changeJobs(
     const chosen = all === true ? state : all;
     const missing: string[] = [];
     let count = 0;
-    // The listing skips a job that leaves the state before its turn. Given ids may share a group, so they count as one.
+    // The listing skips jobs that have left the state meanwhile. Explicit ids may share a group, so treat them as one group to keep their
+    // order.
     const jobs =
       chosen === undefined
         ? [...new Set(given)].map((id) => ({ id, group: '' }))

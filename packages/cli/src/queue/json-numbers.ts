@@ -1,4 +1,4 @@
-/** Finds the numbers that JSON.parse() rounds without a word, such as 64-bit ids. */
+/** Finds the numbers that JSON.parse() silently rounds, such as 64-bit ids. */
 
 const STRING_OR_NUMBER = /"(?:[^"\\]|\\.)*"|-?\d[\d.eE+-]*/g;
 
@@ -16,7 +16,7 @@ function isChanged(written: string): boolean {
   return Number.isInteger(number) || digits !== digitsOf(number.toExponential(16));
 }
 
-/** The significant digits. Rounding never changes the magnitude alone. */
+/** Returns the significant digits. The exponent can be ignored, because rounding never changes only the exponent. */
 function digitsOf(number: string): string {
   return number.replace(/[eE].*|[-.]/g, '').replace(/^0+|0+$/g, '');
 }

@@ -116,7 +116,10 @@ async function mayBeListed(store: ClientStore, name: string): Promise<boolean> {
   }
 }
 
-/** JSON.parse() takes deeper values than JSON.stringify(), which runs out of stack. One such job must not end a list. */
+/**
+ * Replaces values that JSON.parse() accepted but that are nested too deeply for JSON.stringify(), so that one such job cannot abort a
+ * listing.
+ */
 function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
   const [value, result] = [job.value, job.result].map((one) => {
     try {
@@ -129,7 +132,10 @@ function printed(job: QueuedJob<unknown>): QueuedJob<unknown> {
   return { ...job, value, result };
 }
 
-/** An `optional` column appears only if a row has a value for it. These columns come last, so that scripts find the others in place. */
+/**
+ * An `optional` column appears only if a row has a value for it. These columns come last, so that the others keep their positions for
+ * scripts.
+ */
 function tableWith(head: readonly string[], optional: readonly string[], rows: readonly Row[]): string {
   const titles = [...head, ...optional];
   const columns = [...titles.keys()].filter((at) => at < head.length || rows.some((row) => row[at] !== undefined));
@@ -148,7 +154,7 @@ function countsRow(summary: Summary): Row {
   return [name, state, ...numbers, oldestReadyMs === undefined ? undefined : atLeast + ageOf(oldestReadyMs)];
 }
 
-/** Rounds down to the largest unit that fits twice. */
+/** Formats an age in whole hours from 2 h, whole minutes from 2 min, and otherwise seconds. */
 function ageOf(ageMs: number): string {
   const unitMs = [3_600_000, 60_000].find((ms) => ageMs >= 2 * ms) ?? 1_000;
   return ageMs < 1_000 ? '0s' : durationOf(ageMs - (ageMs % unitMs));

@@ -1,4 +1,4 @@
-/** The watches that last as long as a server's process: on its settings file, and on its main thread. */
+/** Monitors that run for a server process's lifetime: one reloads the settings file, the other logs a blocked main thread. */
 import { statSync } from 'node:fs';
 import path from 'node:path';
 import { WatchedFiles } from '@quorate/io/node';
@@ -6,10 +6,10 @@ import { errorFields } from '@quorate/server/common';
 import { type Config, withDefaults } from '@quorate/server/config';
 import { createLog, DURATION_MARK, type LiveSettings, type Log, logBlockedThread } from '@quorate/server/running';
 
-/** Milliseconds for which an empty settings file counts as unfinished. */
+/** Milliseconds for which an empty settings file is assumed to be still being written. */
 const EMPTY_MS = 30_000;
 
-/** Returns a function that ends the watch on the file. */
+/** Starts both monitors. Returns a function that stops watching the settings file. */
 export function keepWatch(config: Config, live: LiveSettings, log: Log): () => void {
   const { raftStoreDir, settingsFile, diskTimeoutMs, logLevel: level, logFormat: format } = withDefaults(config);
   if (raftStoreDir !== undefined) {

@@ -12,7 +12,7 @@ const STANDARD_STREAMS = [0, 1, 2] as const;
 /** Error codes of a write to a pipe without a reader. Windows may report EOF, and a socket ECONNRESET. */
 const READER_LEFT: ReadonlySet<unknown> = new Set(['EPIPE', 'EOF', 'ECONNRESET']);
 
-/** The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
+/** Prompts for one line. The terminal edits the line, and Ctrl-C ends the process. The end of the input gives an empty line. */
 async function ask(question: string): Promise<string> {
   process.stderr.write(question);
   for await (const line of process.stdin) return String(line);

@@ -6,7 +6,7 @@ import { envFileOption, onlyOnce } from '../common/env-file-option.js';
 import type { CliIo } from '../common/io.js';
 import { examples } from '../connection/client-command.js';
 
-/** The settings that the help shows first, with the word for each one's value. */
+/** The settings that the help shows first, with the placeholder for each one's value. */
 const COMMON: ReadonlyMap<SettingKey, string> = new Map([
   ['raftNodeId', '<name>'],
   ['raftStoreDir', '<directory>'],
@@ -88,7 +88,7 @@ function settingOption(key: SettingKey): Option {
   // Commander accepts `short` as a second spelling, and leaves it out of the help, which prints `flags`.
   if (flag !== flagName(name)) option.short = `--${flagName(name)}`;
   if (key === 'settingsFile') return onlyOnce(option);
-  // The values of a repeated list add up, but a later value narrows `*`. Any other flag keeps its last value.
+  // A repeated list flag accumulates its values, except that a later value replaces `*`. Any other flag keeps its last value.
   return option.argParser((text: string, earlier: unknown) => {
     const addsUp = typeof earlier === 'string' && earlier !== '' && earlier !== '*' && Array.isArray(kind.parse(text));
     return addsUp ? [...new Set(`${earlier},${text}`.split(','))].join(',') : text;

@@ -54,7 +54,7 @@ export interface ServeOptions {
 export async function serve(io: CliIo, options: ServeOptions, load: () => Promise<ServeModules>): Promise<void> {
   const { flags, envFile } = options;
   const isTerminal = isatty(2);
-  // A reload must not touch the data directory, whose disk may hang.
+  // Cache the member's name: a reload of the settings must not touch the data directory, whose disk may hang.
   const names = new Map<string, string | undefined>();
   const nameIn = (dir: string): string | undefined => (names.has(dir) ? names : names.set(dir, memberIn(dir))).get(dir);
   const { read: readFile, paths: files } = new SettingsFiles(envFile);
@@ -76,7 +76,7 @@ export async function serve(io: CliIo, options: ServeOptions, load: () => Promis
   });
 }
 
-/** Adds the flag to the variables in a message that people often give as flags. */
+/** Appends `(--flag)` to a message's variable names, for the settings that people often give as flags. */
 function withFlags(message: string): string {
   let result = message;
   for (const { name, variable, flag } of Object.values(settings)) {
@@ -147,7 +147,7 @@ export async function runServer(
       setAside(raftStoreDir, log);
       ending = await run();
     }
-    // The next start repairs a member that differs. That start fails if the last repair was less than a day ago.
+    // Restart a member whose data differs from the others': the start repairs it, or fails if the last repair was less than a day ago.
     while (config.repair !== false && foundItselfDiffering(ending) && !stop.signal.aborted) ending = await run();
     const { error } = ending;
     if (error !== undefined) throw new CliFailure(EXIT.failed, error.message, { cause: error });

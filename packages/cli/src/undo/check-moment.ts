@@ -1,6 +1,6 @@
 /**
- * Checks the moment of an undo against the evidence of the backup. A member forgets a wrong clock when it loads a snapshot, and a cluster
- * that was rolled back does not know the writes that it has lost.
+ * Checks against the backup that an undo's target time or revision is unambiguous. The cluster cannot: a member forgets a wrong clock when
+ * it loads a snapshot, and a cluster that was rolled back does not know which writes it has lost.
  */
 import { warn } from '../backup/bucket.js';
 import { CliFailure, EXIT } from '../common/io.js';
@@ -9,7 +9,7 @@ import type { Context } from '../connection/client-command.js';
 import { BeforeHistory, revisionOf, WrongClock } from '../keys/past.js';
 import type { UndoEvidence } from './evidence.js';
 
-/** Milliseconds after a force for which somebody may still have a revision from before it in mind. */
+/** How long undo warns after --force-new-cluster or a rollback, because the user may still mean a revision from before it. */
 const REMINDER_MS = 7 * 86_400_000;
 const UNPROVEN =
   "a later leader could not compare the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
@@ -29,7 +29,7 @@ export async function checkTime(
   revision: number,
 ): Promise<boolean> {
   const quiet = { ...context, io: { ...context.io, err: () => {} } };
-  // A member that refuses another time knows of that fault itself, and has already accepted `timeMs`.
+  // Ignore a refusal of these other times: the member then knows of that clock fault itself, and has still accepted `timeMs`.
   const revisionAt = (at: number): Promise<number | undefined> =>
     revisionOf(quiet, { at }).catch((error: unknown) => {
       if (error instanceof WrongClock || error instanceof BeforeHistory) return undefined;
@@ -45,7 +45,7 @@ export async function checkTime(
     );
   for (const { fromMs, untilMs } of clocks) {
     if (timeMs > untilMs) continue;
-    // An earlier time is spoilt too, unless a change with a date outside the note comes first.
+    // A time before the clock fault is unreliable too, unless a correctly timestamped change lies between the two.
     if (timeMs <= fromMs && (await revisionAt(fromMs + 1000)) !== revision) continue;
     const note = `it showed ${momentOf(fromMs)} when changes were already dated ${momentOf(untilMs)}`;
     throw new CliFailure(
@@ -63,7 +63,10 @@ export async function checkTime(
   return caveat !== undefined || hasRival;
 }
 
-/** Warns, and returns true, if another cluster was running at `timeMs`. It may have served on without writes while this one took none. */
+/**
+ * Warns, and returns true, if another cluster was running at `timeMs`. That cluster may have kept serving after its last write, for as long
+ * as this one received no writes.
+ */
 export async function checkRivals(
   { io }: Context,
   { rivals = [] }: UndoEvidence,
@@ -84,7 +87,10 @@ export async function checkRivals(
   return false;
 }
 
-/** Warns if the revision may have named another state too. Returns true if the backup shows that it has, or cannot rule it out. */
+/**
+ * Warns if the revision number may have been used for two different states. Returns true if the backup confirms that, or cannot rule it
+ * out.
+ */
 export function checkRevision(context: Context, evidence: UndoEvidence, revision: number): boolean {
   const { forces = [], losses = [], rivals = [], uncompared } = evidence;
   const caveat = evidence.caveat ?? (revision < (uncompared?.revision ?? 0) ? UNPROVEN : undefined);

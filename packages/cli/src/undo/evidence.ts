@@ -21,21 +21,24 @@ import { type BucketFlags, bucketSettings, warn } from '../backup/bucket.js';
 import type { Context } from '../connection/client-command.js';
 import { statusOf, UNCOMPARED } from './from-backup.js';
 
-/** Milliseconds for which the bucket may hold up an undo that has no other need of it. */
+/** Timeout for listing the bucket, so that it cannot stall an undo that only needs the cluster's history. */
 const LISTING_MS_MAX = 5000;
-/** Milliseconds for the longer listing of a backup with several timelines, or with files that no leader has compared. */
+/** Timeout for the full listing, needed if the backup has several timelines, or files that no leader has checked against its log. */
 const CATALOG_MS_MAX = 60_000;
-/** Milliseconds between looks at a leader that is about to compare the backup with its log. */
+/** Milliseconds between status polls of a leader that is about to compare the backup with its log. */
 const STARTING_MS = 100;
 
-/** A branch at which the cluster has left entries behind in an earlier timeline. */
+/** A restore or rollback at which the cluster lost log entries. They remain only in the backup's earlier timeline. */
 export interface Loss {
   readonly timeMs: number;
   /** The highest revision that both timelines may have. Undefined if the earlier one is gone or unreadable. */
   readonly reusedMax: number | undefined;
 }
 
-/** A timeline that is no ancestor, or has grown since the branch. Clients may have used its cluster instead of this one. */
+/**
+ * Another cluster's history in the same backup: a timeline that is not an ancestor of this cluster's, or that grew after this one branched
+ * off. Clients may have used that cluster instead.
+ */
 export interface Rival extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'> {
   readonly latestMs: number;
   readonly highestRevision: number;
@@ -44,16 +47,19 @@ export interface Rival extends Pick<TimelineRecord, 'id' | 'timeMs' | 'revision'
 export interface UndoEvidence {
   readonly forces?: MemberStatus['forces'];
   readonly clocks?: readonly ClockNote[];
-  /** Newest first. */
+  /** Restores and rollbacks that lost writes, newest first. */
   readonly losses?: readonly Loss[];
   readonly rivals?: readonly Rival[];
-  /** A rollback before this moment would not show in the backup. */
+  /** The point up to which no leader has checked the backup against its log. An earlier rollback would go undetected. */
   readonly uncompared?: Pick<TimelineRecord, 'timeMs' | 'revision'> | undefined;
   /** The reason why the backup cannot show a rollback. */
   readonly caveat?: string | undefined;
 }
 
-/** A bucket that is down must not stop an undo from the history, so a failure is a warning. */
+/**
+ * Reads the backup's records of wrong clocks and lost writes. A bucket that is down must not stop an undo from the history, so a failure is
+ * a warning.
+ */
 export async function evidenceOf(context: Context, flags: BucketFlags): Promise<UndoEvidence> {
   const { io } = context;
   const signal = AbortSignal.timeout(LISTING_MS_MAX);
@@ -80,7 +86,8 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
         forces,
         caveat: `${archive.bucket.url} lacks timeline ${timeline}, which this cluster writes, so nothing shows whether the history has lost writes`,
       };
-    // The leader may be writing to another place, such as a bare mount point. A leader of release 0.6.0 names no writer.
+    // The leader may be writing to another location, such as the mount point of an unmounted volume. A leader of release 0.6.0 reports no
+    // writer id.
     const upload = { timeline, index: uploadedIndex, writer };
     const isCompared = uploadedIndex > 0 && (writer === undefined || (await holdsUpload(archive, upload, signal)));
     return { forces, caveat: isCompared ? undefined : UNCOMPARED, ...(await readEvidence(archive, own, signal)) };
@@ -92,7 +99,7 @@ export async function evidenceOf(context: Context, flags: BucketFlags): Promise<
 
 async function readEvidence(archive: Archive, own: TimelineRecord, signal: AbortSignal): Promise<UndoEvidence> {
   const records = await readTimelines(archive, signal);
-  // A set ends the loop even if forged records form a circle.
+  // Collect the timeline's ancestors. A Set ends the loop even if forged records form a cycle.
   const line = new Set([own]);
   for (const one of line) line.add(records.find(({ id }) => id === one.parent?.timeline) ?? one);
   const ids = new Set([...line].flatMap(({ id, parent }) => [id, parent?.timeline ?? id]));
@@ -126,7 +133,7 @@ function branchesOf(
     if (branch === undefined) continue;
     const parent = timelines.find((timeline) => timeline.id === branch.timeline);
     if (parent !== undefined && parent.lastIndex > branch.lastIndex) rivals.push(rivalOf(parent, record));
-    // The branch of a copy of the disks may lie after writes of its own, so only a note shows its loss.
+    // A cluster on copied disks may branch only after writes of its own, so the indexes hide its loss. Only a note in the backup shows it.
     if (branch.index >= branch.lastIndex && !unchosen.includes(id)) continue;
     const isRestored = !unchosen.includes(id) && parent?.record?.clusterId !== clusterId;
     const isRaised = isRestored && revision - (parent?.highestRevision ?? 0) > REVISION_GAP / 2;
@@ -135,7 +142,7 @@ function branchesOf(
   return { losses, rivals };
 }
 
-/** Returns the first full after the last files that a leader could not compare with its log. */
+/** Returns the first full backup after the last files that a leader could not compare with its log. */
 function uncomparedOf({ timelines }: Catalog, ids: ReadonlySet<string>): UndoEvidence['uncompared'] {
   const timeline = timelines.findLast(({ id, notes }) => ids.has(id) && notes.unprovenIndex > 0);
   const full = timeline?.fulls.find((one) => one.record !== undefined && !isUnproven(one, timeline.notes));

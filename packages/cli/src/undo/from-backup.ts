@@ -13,19 +13,19 @@ import type { Context } from '../connection/client-command.js';
 import { request } from '../connection/http.js';
 import type { OrderedKeys } from './plan.js';
 
-/** Keys that are read between two turns of the event loop, in which the connection to the cluster stays alive. */
+/** Number of keys to read before yielding to the event loop, which keeps the connection to the cluster alive. */
 const PAGE_KEYS = 1000;
 
 export interface BackupRequest {
   readonly flags: BucketFlags;
   readonly target: Exclude<Target, { kind: 'latest' }>;
   readonly prefix: Buffer;
-  /** The reason why the history does not serve. */
+  /** Why the cluster's own history cannot provide the state. */
   readonly shortfall: string;
 }
 
 export interface PastState {
-  /** The date of the state's last write. */
+  /** Wall-clock time of the state's last write. */
   readonly timeMs: number;
   readonly revision: number;
   readonly keys: OrderedKeys;
@@ -80,9 +80,9 @@ export async function readBackup(
   const isUncompared = (live.backup?.uploadedIndex ?? 0) === 0;
   warn(io, isUncompared ? [UNCOMPARED, ...warnings] : warnings);
   if (isPastEnd) {
-    // The backup may lack writes from before that time, which the undo would then take back too.
+    // The backup may lack writes from before that time, which the undo would then revert too.
     const end = `${momentOf(moment.timeMs)}, revision ${moment.revision}`;
-    // The cluster may have used an earlier timeline's revision again.
+    // Suggest --revision only within the current timeline: the cluster may have reused an earlier timeline's revision numbers.
     const advice =
       read === timeline
         ? 'to go back to its end, give that --revision'
@@ -103,8 +103,9 @@ export const UNCOMPARED =
   "the leader has not yet compared the backup with its own log: if the cluster's disks were copied or rolled back, this state may be that of the other copy";
 
 /**
- * A cluster that runs on a copy of the disks has the same ids. The URL proves nothing, because one place may have two URLs, and one URL
- * two endpoints. So the backup must have the cluster's last file, and end where the cluster's own does. `before` is the status from before the catalog was read.
+ * Refuses the backup of a cluster that runs on a copy of this one's disks, and so has the same ids. The URL proves nothing, because one
+ * location may have two URLs, and one URL two endpoints. So the backup must have the cluster's last file, and end where the cluster's own
+ * does. `before` is the status from before the catalog was read.
  */
 async function requireNoCopy(
   context: Context,
@@ -115,7 +116,7 @@ async function requireNoCopy(
 ): Promise<void> {
   const { url: own = '', timeline = '', writer, uploadedIndex = 0 } = before.backup ?? {};
   const { lastIndex = 0 } = timelines.find(({ id }) => id === timeline) ?? {};
-  // A leader of release 0.6.0 names no writer.
+  // A leader of release 0.6.0 reports no writer id.
   const hasLastFile = writer === undefined || (await holdsUpload(archive, { timeline, index: uploadedIndex, writer }));
   const isInStep = lastIndex >= uploadedIndex && lastIndex <= ((await statusOf(context))?.appliedIndex ?? 0);
   // The status has no URL for a user without the permission `monitor`.
@@ -130,7 +131,7 @@ async function requireNoCopy(
   if (writes !== undefined) warn(context.io, [`${writes}, so make sure that ${url} is the same place`]);
 }
 
-/** Returns undefined for a server that is not Quorate. */
+/** Fetches the member's status. Returns undefined for a server that is not Quorate. */
 export async function statusOf(context: Context): Promise<MemberStatus | undefined> {
   const { status, body } = await request(context, { method: 'GET', path: '/cluster/status' });
   return status === 200 ? (JSON.parse(body) as MemberStatus) : undefined;

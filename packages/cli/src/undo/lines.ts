@@ -5,7 +5,7 @@ import { textOfBytes } from '../common/argument-bytes.js';
 import { named } from '../keys/keys.js';
 import { SHOWN_BYTES, type UndoPlan, type UndoWrite } from './plan.js';
 
-/** The characters of a value that a line shows. SHOWN_BYTES has room for more than these. */
+/** Matches the part of a value that is displayed. SHOWN_BYTES is large enough for more characters than these. */
 const VALUE_START = /^.{0,32}/su;
 
 /** Bytes that are not UTF-8 appear as `\xff`. */

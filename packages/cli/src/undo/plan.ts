@@ -19,7 +19,10 @@ export interface Stored {
 export type OrderedKeys = AsyncIterable<Stored>;
 
 const KINDS = ['create', 'change', 'delete', 'leased', 'recipe'] as const;
-/** The write that puts a key back. `leased` and `recipe` are the reasons for which a key is skipped. */
+/**
+ * The kind of write that reverts a key, or why the key is skipped: `leased`, or `recipe` for an internal record of Quorate's recipes, such
+ * as queues.
+ */
 export type UndoKind = (typeof KINDS)[number];
 
 export interface UndoWrite {
@@ -31,7 +34,7 @@ export interface UndoWrite {
   readonly present: Buffer;
   /** The key's present revision, or 0 if the key does not exist. */
   readonly modRevision: number;
-  /** For the delay of a queue's job: its end, in milliseconds since 1970. Otherwise 0. */
+  /** For the key that delays a queue's job: when the delay ends, in milliseconds since 1970. Otherwise 0. */
   readonly dueMs: number;
 }
 
@@ -69,7 +72,7 @@ export class UndoPlan {
   /** Compares two states. `compared` is called for each key. */
   static async of(past: OrderedKeys, present: OrderedKeys, scope: UndoScope, compared: () => void): Promise<UndoPlan> {
     const plan = new UndoPlan();
-    // The keys of queues' groups are written last, because a dispatcher deletes those whose jobs are missing.
+    // Write the keys of queues' job groups last, because a queue's dispatcher deletes such a key if its job is missing.
     const ofGroups: { readonly difference: UndoWrite; readonly modRevision: number }[] = [];
     const [thens, nows] = [past[Symbol.asyncIterator](), present[Symbol.asyncIterator]()];
     let [then, now] = [await next(thens), await next(nows)];
@@ -95,7 +98,10 @@ export class UndoPlan {
     return this.counts.create + this.counts.change + this.counts.delete;
   }
 
-  /** The differences in ascending order of keys, except for those of groups, in batches that each fit into a transaction. */
+  /**
+   * Yields the differences in batches that each fit a transaction. They are in key order, except that recreated keys of job groups come
+   * last.
+   */
   *batches(): Generator<readonly UndoWrite[], undefined> {
     for (const packed of this.#packed) yield unpack(packed);
   }
@@ -104,7 +110,7 @@ export class UndoPlan {
     for (const batch of this.batches()) yield* batch;
   }
 
-  /** All differences in ascending order of keys, also those of groups. */
+  /** All differences in ascending order of keys, including those of queues' job groups. */
   *inKeyOrder(): Generator<UndoWrite> {
     const ofGroups: UndoWrite[] = [];
     for (const one of this) if (groupPrefixOf(one.key) !== undefined) ofGroups.push(one);

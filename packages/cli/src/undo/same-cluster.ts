@@ -1,4 +1,4 @@
-/** Finds out whether the cluster that an undo has compared is still the one behind its endpoints, with all the undo's writes. */
+/** Checks that the endpoints still lead to the cluster that the undo was planned on, and that it has all of the undo's writes. */
 import type { ClientStore } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
 
@@ -10,14 +10,14 @@ export interface ClusterAndTerm {
   readonly raftTerm: number;
 }
 
-/** A cluster that is away counts as unchanged. */
+/** Fetches the cluster's id and term. Returns `before` if the cluster is unreachable. */
 export function identityNow({ client }: ClientStore, before: ClusterAndTerm): Promise<ClusterAndTerm> {
   return client.maintenance.status({ deadlineMs: STATUS_MS }).catch(() => before);
 }
 
 /**
  * Returns the writes that the store lacks, unless their keys were written after the comparison at `comparedRevision`. A cluster that was
- * forced or rolled back keeps its id, and may even have the same term.
+ * restarted with --force-new-cluster or rolled back keeps its id, and may even have the same term.
  */
 export async function missingWrites(
   store: ClientStore,

@@ -11,10 +11,12 @@ import type { CliIo } from '../common/io.js';
 import { named } from '../keys/keys.js';
 import type { UndoWrite } from './plan.js';
 
-/** Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Says where they are. */
+/**
+ * Saves the old values in the format of `quorate export`, and the keys to delete in that of `quorate ls --json`. Prints the files' paths.
+ */
 export function save(io: CliIo, revision: number, what: string, differences: Iterable<UndoWrite>): void {
   const [values, deletions]: [UndoWrite[], UndoWrite[]] = [[], []];
-  // An imported delay would never expire, so its job would never start.
+  // Skip the keys that delay jobs: once imported, they would never expire, and the job would never start.
   for (const one of differences) if (one.dueMs === 0) (one.kind === 'delete' ? deletions : values).push(one);
   const name = `quorate-undo-${revision}-${randomBytes(4).toString('hex')}`;
   if (values.length > 0) {
@@ -34,7 +36,9 @@ function lineOf({ kind, key, value }: UndoWrite): string {
   return `${JSON.stringify({ ...named('key', key), ...(kind !== 'delete' && named('value', value)) })}\n`;
 }
 
-/** Returns the place that has taken the lines. A container may have no directory that can be written. */
+/**
+ * Writes the differences to a file and returns its path. Falls back to standard output, because a container may have no writable directory.
+ */
 function store(io: CliIo, name: string, differences: readonly UndoWrite[]): string {
   for (const directory of ['.', tmpdir()]) {
     try {

@@ -25,11 +25,11 @@ export interface UndoOptions extends ClientFlags, PastOptions {
   readonly envFile?: string;
 }
 
-/** Number of keys of each kind that are shown before the question. */
+/** Number of keys of each kind that are shown before the confirmation prompt. */
 const SHOWN_MAX = 20;
-/** Milliseconds between attempts to write to a store that is full or away. */
+/** Milliseconds between attempts to write to a store that is full or unreachable. */
 const RETRY_MS = 500;
-/** Milliseconds for which the command waits to learn whether the past is still there. */
+/** Timeout of the check whether the target revision is still readable. */
 const PROBE_MS = 3000;
 const FULL = 'the store has reached its quota: raise QUORATE_QUOTA';
 const IN_DOUBT =
@@ -40,7 +40,7 @@ interface Run {
   readonly options: UndoOptions;
   readonly store: ClientStore;
   readonly prefix: Buffer;
-  /** The cluster before the comparison. */
+  /** The cluster's id and term before the undo was planned. */
   readonly identity: ClusterAndTerm;
 }
 
@@ -49,11 +49,11 @@ interface Comparison {
   readonly source: 'history' | 'backup';
   /** The revision to go back to. */
   readonly revision: number;
-  /** The flag that names the same state at another run. A time such as `10m ago` would not. */
+  /** The flag that selects the same state in a rerun. A relative time such as `10m ago` would not. */
   readonly again: string;
-  /** The revision with which the past was compared. */
+  /** The cluster's revision when the undo was planned. */
   readonly presentRevision: number;
-  /** True if the past may not be this cluster's. */
+  /** True if the past state may come from another cluster's history. */
   readonly isInDoubt?: boolean;
 }
 
@@ -82,8 +82,8 @@ export async function undo(io: CliIo, options: UndoOptions): Promise<void> {
 }
 
 /**
- * The client follows its endpoints to a restored or forced cluster, which may lack writes that the old one has acknowledged. `named` is
- * given once the whole plan was written, and has the keys that the command has reported as skipped.
+ * Checks that the endpoints have not switched to a restored or force-restarted cluster, which may lack acknowledged writes. `skippedWrites`
+ * is given once the whole plan was written, and lists the keys reported as skipped.
  */
 async function requireSameCluster(run: Run, comparison: Comparison, named?: readonly UndoWrite[]): Promise<void> {
   const { context, store, prefix, identity } = run;
@@ -101,7 +101,7 @@ async function requireSameCluster(run: Run, comparison: Comparison, named?: read
   if (isReplaced) throw new CliFailure(EXIT.failed, `the cluster has been restored or replaced, so ${problem}`);
   const causes = 'programs have deleted them again, or the cluster is away or has lost writes';
   if (raftTerm !== identity.raftTerm) throw new CliFailure(EXIT.failed, `after an election, ${problem}: ${causes}`);
-  // Workers take the jobs that come back at once, which is no failure.
+  // Only warn: queue workers may already have consumed the restored jobs.
   context.io.err(`quorate: warning: ${problem}: ${causes}\n`);
 }
 
@@ -189,7 +189,7 @@ async function show(
   io.out(`from revision ${presentRevision} back to ${revision}, read from the ${source}: ${summaryOf(plan)}\n`);
 }
 
-/** A deletion must not hide behind a thousand keys that come back. */
+/** Yields the first SHOWN_MAX differences of each kind, so that a thousand restored keys cannot hide one deletion. */
 function* firstOfEachKind(plan: UndoPlan): Generator<UndoWrite> {
   const seen: Partial<Record<UndoKind, number>> = {};
   for (const difference of plan) {
@@ -200,7 +200,7 @@ function* firstOfEachKind(plan: UndoPlan): Generator<UndoWrite> {
 }
 
 async function warnOfQueues({ context, store, prefix }: Run, plan: UndoPlan): Promise<void> {
-  // The list of queues only informs, so a user who may not read it gets no warning.
+  // The warning is optional, so skip it if the user may not list the queues.
   const names = await store.queues({ prefix: prefix.toString() }).catch(() => []);
   if (names.length === 0) return;
   const untouched = new Set(names);
@@ -220,7 +220,7 @@ async function confirm(io: CliIo, plan: UndoPlan): Promise<void> {
   if (!/^y(?:es)?$/i.test(reply.trim())) throw new CliFailure(EXIT.failed, 'nothing was changed');
 }
 
-/** Whether another run could read the past. `unknown` means that the cluster does not say. */
+/** Whether a rerun could still read the target revision. `unknown` means that the check failed. */
 type Past = 'readable' | 'compacted' | 'unknown';
 
 async function pastOf({ store, prefix }: Run, { source, revision }: Comparison): Promise<Past> {
@@ -235,7 +235,8 @@ async function pastOf({ store, prefix }: Run, { source, revision }: Comparison):
 
 /**
  * Returns the `mayRetry` of an undo. The undo's own writes add to the history, so the plan may be the last copy of the old values. The
- * command therefore waits through every failure that can pass, unless another run is as good: nothing is written, and the past is there.
+ * command therefore retries every transient failure, unless a rerun is safe: nothing has been written, and the target revision is still
+ * readable.
  */
 function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
   let said: string | undefined;
@@ -261,7 +262,7 @@ function waiting(run: Run, comparison: Comparison, hasWritten: () => boolean) {
   };
 }
 
-/** Says how to get the rest. */
+/** Tells the user how to finish an incomplete undo. */
 function adviceOf(past: Past, isSaved: boolean, { revision, again }: Comparison): string {
   if (past === 'compacted')
     return `revision ${revision} has been compacted, so the rest is only in what was saved above`;
@@ -271,7 +272,7 @@ function adviceOf(past: Past, isSaved: boolean, { revision, again }: Comparison)
 
 function failureOf(cause: StoreError, rest: string): CliFailure {
   const { exitCode, message } = storeFailure(cause);
-  // The usual advice for a full store is a compaction, which would discard the state that the rest needs.
+  // The usual advice for a full store is a compaction, which would discard the state needed to finish the undo.
   const reason = cause.code === 'no-space' ? `${FULL}, and do not compact` : message;
   // The exit code for an unreachable cluster promises that nothing was changed, but an earlier attempt may have lost its response.
   return new CliFailure(exitCode === EXIT.unavailable ? EXIT.failed : exitCode, `${reason}. ${rest}`, { cause });
@@ -292,7 +293,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   const removeHandlers = onStopSignals(['SIGINT', 'SIGTERM', 'SIGHUP'], () => {
     isStopped = true;
   });
-  // A second signal ends the process at once.
+  // Also save at exit, because a second signal ends the process at once.
   if (source === 'history') process.once('exit', saveRest);
   let failure: { readonly cause: unknown } | undefined;
   await withProgress(io, { label: 'writing', unit: 'keys', total: plan.writes }, (progress) =>
@@ -315,7 +316,7 @@ async function carryOut(run: Run, comparison: Comparison): Promise<void> {
   });
   const isUnfinished = written + conflicts.length + tooLarge.length < plan.writes;
   const past = written < plan.writes ? await pastOf(run, comparison) : 'readable';
-  // The compaction that the undo's writes cause may come a moment later, so a past that is still readable proves little.
+  // Save even if the target revision is still readable: the undo's own writes may trigger its compaction a moment later.
   const isAtRisk = source === 'history' && (written > 0 || isStopped || conflicts.length > 0);
   const isSaved = past !== 'readable' || (isAtRisk && (isUnfinished || tooLarge.length + conflicts.length > 0));
   process.off('exit', saveRest);

@@ -1,4 +1,4 @@
-/** Writes a plan. Each key has a comparison of its own, so a concurrent change is kept and holds up no other key. */
+/** Applies an undo plan. Each key has its own compare-and-set, so a concurrent change is kept and blocks no other key. */
 import { ttlMsUntil } from '@quorate/api/internal';
 import { ClientError, type ClientStore, type Condition, type Operation, op, StoreError, when } from '@quorate/client';
 import { isWrite, type UndoPlan, type UndoWrite } from './plan.js';
@@ -9,7 +9,7 @@ const ATTEMPTS_MAX = 5;
 export interface WritingListener {
   /** Whether to begin no further transaction. */
   isStopped(): boolean;
-  /** Called for each transaction, with the number of keys that are as they were, and the keys that somebody has changed meanwhile. */
+  /** Called for each transaction, with the number of reverted keys, and the keys that somebody has changed meanwhile. */
   wrote(count: number, conflicts: readonly UndoWrite[]): void;
   /** Called for a key whose value fits into a put, but not into a transaction with its comparison. */
   tooLarge(difference: UndoWrite): void;
@@ -21,7 +21,10 @@ type Batch = readonly UndoWrite[];
 
 /** The writes of a plan that are not known to be done. */
 export class Unwritten {
-  /** Most transactions at a time. A job's delay sorts before the job, and must be written first. */
+  /**
+   * Maximum number of concurrent transactions; 1 if order matters. The key that delays a job sorts before the job, and must be written
+   * first.
+   */
   readonly atOnceMax: number;
   readonly #batches: Iterator<Batch, undefined>;
   readonly #returned: Batch[] = [];
@@ -54,7 +57,7 @@ export class Unwritten {
   }
 }
 
-/** Settles when no transaction is in progress any more. */
+/** Writes all pending batches. Settles only when no transaction is in progress any more. */
 export async function write(store: ClientStore, unwritten: Unwritten, listener: WritingListener): Promise<void> {
   const errors: unknown[] = [];
   const writeBatch = async (changes: readonly UndoWrite[]): Promise<void> => {
@@ -90,7 +93,7 @@ export async function write(store: ClientStore, unwritten: Unwritten, listener: 
   }
 }
 
-/** A server may have lower limits than the defaults, for which the batches are made. */
+/** Whether a batch was too large. Batches are sized for the default limits, but a server may have lower ones. */
 function exceedsLimit(error: unknown): boolean {
   return error instanceof ClientError && (error.code === 'request-too-large' || error.etcdName === 'TooManyOps');
 }
