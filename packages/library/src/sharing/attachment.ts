@@ -1,5 +1,5 @@
 /**
- * Keeps a shared data directory supplied with a host, for as long as one store has it open.
+ * Ensures that a shared data directory has a host (the process that runs its member), for as long as one store has it open.
  *
  *     attach to the host --(no host listens)--> lock the directory --(a host is starting or closing)--> pause, and begin again
  *            |                                        |
@@ -22,7 +22,7 @@ import { Host } from './host.js';
 import { compareWithHost } from './options.js';
 import { SocketFile } from './socket-file.js';
 
-/** Longest pause between two attempts, in milliseconds. It doubles from PAUSE_MS, so that many processes do not keep colliding. */
+/** First and longest delay between attempts. The delay doubles, so that many processes do not keep colliding. */
 const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 1_000;
 
@@ -31,7 +31,7 @@ const UNSHARED_ADVICE =
 
 const AFTER_OUTAGE = 'If the directory was removed and not restored, calls now reach a new, empty store';
 
-/** The result of an attempt. A DirectoryInUse names a host that has the lock and does not respond yet. */
+/** The result of trying to attach or to become the host. DirectoryInUse means that another host has the lock but does not respond yet. */
 type Attempt = Host | Guest | DirectoryInUse;
 
 export class Attachment {
@@ -106,7 +106,7 @@ export class Attachment {
     let reported = '';
     for (let failures = 0; !signal.aborted; failures += 1) {
       try {
-        // A new, empty store in its place would hide the loss.
+        // Do not take over a deleted directory: starting a new, empty store would hide the data loss.
         if (!existsSync(`${this.#options.dir}/${WAL_DIRECTORY}`)) throw new Error('its data has been deleted');
         const found = await attempt(this.#options, this.file, signal);
         if (!(found instanceof DirectoryInUse)) return found;
@@ -129,8 +129,8 @@ function warn(text: string): void {
 }
 
 /**
- * Waits as long as it takes for this process's own member, and for another host that renews its lock file: a large store on a slow disk may
- * need minutes to start. A `requestTimeoutMs` that the caller has given stays a deadline.
+ * Attaches to the host, or becomes it. Waits without limit for this process's own member, and for another host that renews its lock file: a
+ * large store on a slow disk may need minutes to start. A `requestTimeoutMs` that the caller has given stays a deadline.
  */
 async function firstRole(options: OpenOptions, file: SocketFile, timeoutMs: number): Promise<Host | Guest> {
   const { signal } = options;

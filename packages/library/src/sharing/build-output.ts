@@ -3,10 +3,13 @@ import { existsSync, realpathSync } from 'node:fs';
 import path from 'node:path';
 
 const TOOL_FOLDERS: ReadonlySet<string> = new Set(['.next', '.nuxt', '.output', '.svelte-kit', 'node_modules']);
-/** Names that mean a build's output only beside a package.json. */
+/** Directory names that count as build output only next to a package.json. */
 const PROJECT_FOLDERS: ReadonlySet<string> = new Set(['dist', 'build', 'out']);
 
-/** Returns the build's output that contains the folder. It recurses, because Next.js 16 miscompiles a `for` loop whose step calls an import. */
+/**
+ * Returns the build output directory that contains `folder`, if any. It recurses, because Next.js 16 miscompiles a `for` loop whose step
+ * calls an import.
+ */
 function outputAround(folder: string): string | undefined {
   const { dir, base } = path.parse(folder);
   const isOutput =
@@ -18,7 +21,7 @@ function outputAround(folder: string): string | undefined {
 export function warnOfBuildOutput(dir: string): void {
   let real: string;
   try {
-    // A build removes a link to a volume, but not the data behind the link.
+    // Resolve symlinks: a build removes a link to a volume, but not the volume's data.
     real = realpathSync(dir);
   } catch {
     // The store is open already, and advice must not make open() fail.

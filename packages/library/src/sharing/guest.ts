@@ -1,6 +1,6 @@
 /**
- * A guest is a store whose member runs elsewhere. Besides its client's connection, a guest keeps an idle connection to the host. The kernel
- * closes that connection when the host dies, so no timeout has to guess at the host's death.
+ * A guest is a store whose member is run by another store, the host. Besides its client's connection, a guest keeps an idle connection to
+ * the host. The kernel closes that connection when the host dies, so no timeout has to guess at the host's death.
  */
 import { connect, type Socket } from 'node:net';
 import { onAbort } from '@quorate/api';

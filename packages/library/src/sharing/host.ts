@@ -20,7 +20,7 @@ const GRACE_MS = 1_000;
 /** Milliseconds between two checks that the socket is still there. */
 const CHECK_MS = 1_000;
 
-/** Matches the start of a request of HTTP/1. That of gRPC is `PRI`. */
+/** Matches the start of an HTTP/1 request. A gRPC (HTTP/2) connection starts with `PRI`. */
 const HTTP_1 = /^(?:GET|POST|PUT|DELETE) /;
 
 const VERSION_WAIT_MS = 2_000;
@@ -40,7 +40,7 @@ export class Host {
   readonly #guests = new WeakSet<Socket>();
   #checks: NodeJS.Timeout | undefined;
   readonly #onFault: (error: unknown) => void;
-  /** Loaded at the first request, because most hosts never get one. */
+  /** The HTTP handler, loaded at the first HTTP request, because most hosts never get one. */
   #http: Promise<OwnerHttp> | undefined;
   #stoppedServing: Promise<void> | undefined;
 
@@ -54,9 +54,9 @@ export class Host {
     // Ignore a failure to accept a connection, for example for lack of file descriptors. The guest connects again.
     this.#server.on('error', () => {});
     member.door.onStop(() => void this.#stopServing());
-    // The guests learn of the end only now, because they could not have locked the directory earlier.
+    // Disconnect the guests only once the member has stopped, because none could lock the directory and take over earlier.
     this.ended = member.stopped.then(async (error) => {
-      // An error of the disk concerns every process, and may say how to get the data back.
+      // Forward a disk error to the guests: it affects every process, and may explain how to recover the data.
       const isDiskError = error instanceof QuorateError && error.code === 'disk';
       for (const socket of this.#sockets) {
         if (isDiskError && this.#guests.has(socket)) socket.write(error.message);
@@ -91,7 +91,10 @@ export class Host {
     await this.ended;
   }
 
-  /** Until a new directory has its cluster version, writes go without a ticket, and the death of this host would fail them. */
+  /**
+   * Waits until a new directory has its cluster version. Before that, writes carry no request id, so they could not be retried if this host
+   * died.
+   */
   async #awaitVersion(version: number): Promise<void> {
     for (let waitedMs = 0; waitedMs < VERSION_WAIT_MS; waitedMs += VERSION_POLL_MS) {
       const { clusterVersion = 0, members } = this.#member.cluster.status();

@@ -40,7 +40,7 @@ function split(options: ClusterOptions & { readonly shared?: boolean }): {
   readonly shared: boolean | undefined;
   readonly own: ClusterOptions;
 } {
-  // The member's own checks explain an argument that is no object.
+  // Pass a non-object through: the member's own validation reports it.
   if (typeof options !== 'object' || options === null || !('shared' in options)) {
     return { shared: false, own: options };
   }
