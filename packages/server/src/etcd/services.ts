@@ -20,7 +20,7 @@ import { WatchService } from './watch/watch.js';
 
 export interface ServicesOptions extends ServerGuards {
   readonly budget?: Budget | undefined;
-  /** Receives the exception of a handler that had to wait, which the transport can no longer catch. */
+  /** Receives exceptions from handlers that ran asynchronously, which the transport cannot catch. */
   readonly onFault: (error: unknown) => void;
 }
 

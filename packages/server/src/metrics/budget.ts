@@ -1,4 +1,4 @@
-/** Metrics of what the member holds for callers. */
+/** Metrics of the resource budget: the memory, requests and connections that callers use. */
 import type { Budget } from '../budget/budget.js';
 import type { MetricRow, Sample } from './scraped.js';
 

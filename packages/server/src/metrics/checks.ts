@@ -1,9 +1,9 @@
-/** Metrics of the comparison of the members' states. */
+/** Metrics of the consistency checks, which compare the members' state hashes. */
 import type { CheckStatus } from '@quorate/replica';
 import type { MemberReading } from './member.js';
 import type { MetricRow, Sample } from './scraped.js';
 
-/** A lone member has no samples, because its last check would grow old and keep an alert firing. */
+/** Reads a value from the latest check. A single-member cluster exports none, because its last check would age and keep an alert firing. */
 function ofLatest(read: (check: CheckStatus) => number): (reading: MemberReading) => number | readonly Sample[] {
   return ({ status: { check, members } }) => (check === undefined || members.length < 2 ? [] : read(check));
 }

@@ -1,4 +1,4 @@
-/** Metrics that reveal two clusters where there should be one. */
+/** Metrics that reveal a split brain: two clusters where there should be one. */
 import { memberIdText } from '../common/member-id.js';
 import type { MetricRow } from './scraped.js';
 

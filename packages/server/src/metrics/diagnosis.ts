@@ -1,4 +1,4 @@
-/** Metrics of slow requests, the disk's watch and the settings. */
+/** Metrics of slow requests, disk hangs and reloads of the settings. */
 import type { DiskHang } from '@quorate/replica/serving';
 import type { MetricRow } from './scraped.js';
 

@@ -188,7 +188,7 @@ export class Metrics {
     await new Promise((resolve) => setTimeout(resolve, FIRST_LAG_MS));
   }
 
-  /** Without `namesQueues`, the metrics of queues cover all queues together. */
+  /** Renders all metrics. Unless `namesQueues` is set, queue metrics are aggregated and reveal no queue names. */
   async render(namesQueues: boolean = false): Promise<string> {
     this.#scrapes.underWay += 1;
     try {

@@ -1,4 +1,7 @@
-/** Calls counts() of each listed queue for the scrapes. The reads use this member's own state, so they need no worker and no quorum. */
+/**
+ * Samples the job counts of each registered queue for `/metrics`. The reads use this member's own state, so they need no worker and no
+ * quorum.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { type CallOptions, type QueueCounts, Store, StoreError, systemClock, type TxnResult } from '@quorate/api';
 import { QUEUES_PREFIX, queueIn } from '@quorate/api/internal';
@@ -12,11 +15,13 @@ import { readLimitOf } from '../common/read-limits.js';
 
 export const QUEUES_MAX = 1_000;
 const NAME_BYTES_MAX = 256;
-/** Most bytes of one read. The largest job fits. */
+/** Max bytes of one read. The largest job fits. */
 const READ_BYTES_MAX = 4 * 1024 * 1024;
-/** Longest time in milliseconds that a scrape waits for a round. The scrape then gets the previous round's figures. */
+/** Maximum milliseconds that a scrape waits for a new sample before it uses the previous one. */
 const WAIT_MS_MAX = 1_000;
-/** The pause after a round, as a multiple of the round's duration, and at most. Anybody may scrape, so the pause bounds the load. */
+/**
+ * The pause after a sampling round, as a multiple of its duration, up to PAUSE_MS_MAX. Anybody may scrape, so the pause bounds the load.
+ */
 const PAUSE_FACTOR = 10;
 const PAUSE_MS_MAX = 60_000;
 
@@ -79,8 +84,8 @@ export class QueueSampler {
 }
 
 /**
- * Returns the oldest names in the list of queues, so that a tenant's new queues displace no other, and the list's length. A key can have a
- * megabyte, so a long one is not even copied.
+ * Returns the names of the oldest registered queues, and the total count. Oldest first, so that one tenant's new queues cannot displace
+ * others. Skips long names without copying them, because a key can be a megabyte.
  */
 async function listedIn(door: ServedDoor): Promise<{ readonly names: readonly string[]; readonly count: number }> {
   const { key, rangeEnd } = keyRangeOf(prefixInterval(QUEUES_PREFIX));

@@ -4,7 +4,7 @@ import type { QueueSample } from './queue-sampler.js';
 import { headOf, type Labels, linesOf, type Metric, type MetricRow, metricsOf, type Sample } from './scraped.js';
 
 const STATES = ['waiting', 'running', 'delayed', 'failed', 'done'] as const;
-/** Most queues whose lines of one metric are written without a pause. */
+/** Maximum number of queues for which a metric is rendered without yielding to the event loop. */
 const PIECE_QUEUES = 100;
 
 interface QueueReading {
@@ -48,8 +48,8 @@ const EACH_ROWS: readonly MetricRow<QueueReading>[] = [
     'quorate_queue_unattended_jobs',
     'gauge',
     'Waiting jobs in a queue without a worker; 0 in a paused queue.',
-    // `waiting` is exact, whereas `ready` can be 0 beside many delayed groups.
-    // Workers of release 0.3.0 are not listed, so a running job also counts as a sign of a worker.
+    // `waiting` is exact, whereas `ready` can be 0 when many job groups are delayed. Workers of release 0.3.0 are not listed, so a running
+    // job also implies a worker.
     (reading) =>
       samplesOf(reading, ({ waiting, paused, workers, running }) => (paused || workers + running > 0 ? 0 : waiting)),
     ['queue'],

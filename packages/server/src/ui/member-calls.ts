@@ -1,7 +1,8 @@
 /**
- * Executes the page's calls on a member. Each call is admitted like any other client's request, and then takes the page's own steps:
+ * Executes the page's calls on a member. Each call is authenticated and rate-limited like any other client's request, and then takes the
+ * page's own steps:
  *
- *     admit() -> read-only? -> a free slot -> the body -> its turn -> the call -> judge the visitor again
+ *     admit() -> read-only? -> concurrency limit -> read body -> wait in queue -> run -> authorize again
  */
 
 import type { IncomingMessage } from 'node:http';
@@ -29,11 +30,11 @@ import { CALLS } from './tables.js';
 const OPEN_BODY_BYTES_MAX = 8 * 1024;
 const DENIED: ReadonlySet<number> = new Set([401, 403]);
 
-/** The host's decision about one request. */
+/** The access that the hosting server or application grants to one request. */
 export interface AccessDecision {
   /** A sentence that says why writes are refused. Undefined allows them. */
   readonly readOnlyReason: string | undefined;
-  /** Whether the visitor has every permission without a login. */
+  /** Whether the caller has every permission without a login. */
   readonly isOwner?: boolean;
 }
 
@@ -44,7 +45,7 @@ export interface MemberCallsOptions extends ServerGuards {
   /** May throw a CallError to refuse the request. */
   readonly access: (incoming: IncomingMessage) => AccessDecision | Promise<AccessDecision>;
   readonly environment?: PageSession['environment'] | undefined;
-  /** Calls besides those of every member. */
+  /** Additional calls besides the standard ones. */
   readonly calls?: AnyTable | undefined;
 }
 
@@ -123,7 +124,7 @@ export class MemberCalls {
   }
 
   async #serve({ call, exchange, visitor, access }: Visit, run: (body: BodyParser) => Promise<void>): Promise<void> {
-    // A call without a login takes no slot, so that strangers cannot use them up.
+    // A call without a login takes no concurrency slot, so that unauthenticated callers cannot use the slots up.
     if (call.needs === 'nobody') return await run(await exchange.body(OPEN_BODY_BYTES_MAX));
     if (call.kind === 'write' && access.readOnlyReason !== undefined) {
       throw new CallError(403, 'read-only', access.readOnlyReason);
@@ -143,7 +144,7 @@ export class MemberCalls {
     const { callers, environment } = this.#options;
     const { readOnlyReason } = access;
     const isReadOnly = readOnlyReason !== undefined;
-    // The page shows its login form if the cause of a refusal is the end of the login.
+    // If the permission was denied because the login has ended, report that instead, so that the page shows its login form.
     const fail = (error: unknown): void =>
       exchange.fail((callErrorOf(error)?.code === 'permission-denied' && visitor.loss()) || error);
     const rules: DoorRules = {
@@ -177,7 +178,7 @@ export class MemberCalls {
         const interrupt = (): void => exchange.interrupt(503, 'no-leader', inDoubt.message);
         forgetQuarantine = (directDoor(member.door) as ServedDoor).onQuarantine?.(interrupt);
       }
-      // A call joins its line only now, so that none waits behind another's search for a leader.
+      // Join the wait queue only after catching up, so that a call that waits for a leader does not block the others.
       const work = async (): Promise<void> => {
         judge();
         await execute(call, body(), context, exchange, judge);
@@ -197,7 +198,7 @@ export class MemberCalls {
   }
 }
 
-/** The page asks for a login whatever is wrong with the visitor's user. */
+/** Reports any problem with the caller's user as a missing login, so that the page shows its login form. */
 function lackOfLogin(door: UserDoor): 'user-empty' | undefined {
   return door.refusalOf({ kind: 'user' }) && 'user-empty';
 }

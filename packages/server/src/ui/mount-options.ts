@@ -3,14 +3,14 @@
 /** The options of the web page in an application. `Request` is the framework's type of request. */
 export interface PageOptions<Request> {
   /**
-   * Decides each call. `true` lets the visitor act as the member's owner, with every permission. `'read-only'` lets the visitor read
-   * everything. Any other result refuses the call.
+   * Authorizes each call. `true` gives the caller every permission. `'read-only'` lets the caller read everything. Any other result refuses
+   * the call.
    *
-   * Without this option, visitors log in as the store's users. If the store has no users either, only a browser on this machine gets in,
-   * read-only, and only unless NODE_ENV is `production`.
+   * Without this option, callers log in as the store's users. If the store has no users either, only a browser on this machine gets in,
+   * read-only, and only if NODE_ENV is not `production`.
    */
   readonly authorize?: (request: Request) => PageAccess | PromiseLike<PageAccess>;
-  /** Refuses every write, whatever the visitor may do. Default: false. */
+  /** Refuses every write, whatever the caller's permissions. Default: false. */
   readonly readOnly?: boolean;
   /** The name of the environment, such as `production`. */
   readonly name?: string;

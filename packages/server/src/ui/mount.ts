@@ -36,7 +36,7 @@ const OPTIONS: Table<PageOptions<never>> = {
 const NO_MEMBER = 'needs a store from open(). For a store from connect(), open /ui/ of a member, or run `quorate ui`';
 
 interface Mount<Request> {
-  /** `path` follows the path of the mount, and begins with a slash. */
+  /** `path` is relative to the mount point, and begins with a slash. */
   handle(request: Request, incoming: IncomingMessage, outgoing: ServerResponse, path: string): void;
   close(): void;
 }
@@ -109,7 +109,7 @@ export function fastifyPage<Request extends FastifyRequest = FastifyRequest>(
   const page = mount('fastifyPage()', store, options);
   return async (instance) => {
     const app = instance as Fastify<Request>;
-    // The page reads its bodies itself, after it has judged the visitor. Fastify confines these parsers to the plugin.
+    // The page reads its bodies itself, after it has authorized the caller. Fastify confines these parsers to the plugin.
     app.removeAllContentTypeParsers();
     app.addContentTypeParser('*', (_request, _body, done) => done(null));
     app.addHook('preClose', async () => page.close());

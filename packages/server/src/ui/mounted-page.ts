@@ -1,4 +1,6 @@
-/** The web page in an application. The application is the member's owner, so it must say who else may act as the owner. */
+/**
+ * Serves the web page inside an application. The application has full access to its member, so it must decide who else gets that access.
+ */
 
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Member } from '@quorate/replica';
@@ -29,7 +31,7 @@ interface Shared {
 
 export type PageStore = Pick<Member, 'door' | 'cluster'> | Shared;
 
-/** Decides on a request. `hasUsers` says whether the visitor's own login can protect the store. */
+/** Authorizes a request. `hasUsers` says whether the caller's own login can protect the store. */
 type Judge = (incoming: IncomingMessage, hasUsers: boolean) => Promise<AccessDecision>;
 
 export class MountedPage<Request> {
@@ -62,7 +64,7 @@ export class MountedPage<Request> {
     });
   }
 
-  /** `path` follows the path of the mount. Routers make it `/` whether or not the address ends with a slash. */
+  /** `path` is relative to the mount point. Routers make it `/` whether or not the address ends with a slash. */
   handle(request: Request, incoming: IncomingMessage, outgoing: ServerResponse, path: string): void {
     const { originalUrl = incoming.url ?? '' } = incoming as IncomingMessage & { readonly originalUrl?: string };
     const [whole = ''] = originalUrl.split('?', 1);
@@ -87,7 +89,10 @@ function direct(member: Exclude<PageStore, Shared>, judge: Judge, environment: P
   return new MemberCalls({ member: () => member, callers, access, environment }).respond;
 }
 
-/** The host takes every call at its socket for the owner's, so the directory's users admit nobody here. */
+/**
+ * Forwards calls to the process that hosts a shared data directory. Its socket grants every call full access, so the store's users cannot
+ * protect the page.
+ */
 function relayed(store: Shared, judge: Judge, environment: PageSession['environment']): Responder {
   const relay = new Relay({ endpoints: () => [store[SOCKET_ENDPOINT] ?? []].flat(), environment });
   return async (name, exchange) => {
@@ -96,7 +101,10 @@ function relayed(store: Shared, judge: Judge, environment: PageSession['environm
   };
 }
 
-/** A proxy on this machine makes every request look local. Most proxies add a header, and nginx by default speaks HTTP/1.0. */
+/**
+ * Whether the request comes directly from this machine, outside production. A proxy on this machine makes every request look local. Most
+ * proxies add a header, and nginx by default speaks HTTP/1.0.
+ */
 function isFromDeveloper({ socket, headers, httpVersion }: IncomingMessage): boolean {
   const isDirect = httpVersion !== '1.0' && !Object.keys(headers).some((name) => PROXY_HEADER.test(name));
   const hosts = [(socket.remoteAddress ?? '').replace(/^::ffff:/, ''), hostOf(headers.host ?? '')];

@@ -1,6 +1,6 @@
 /**
- * Serves the page's calls and the reading routes of the HTTP API to processes that count as the member's owner. The code that accepts the
- * sockets must keep everyone else out.
+ * Serves the page's calls and the reading routes of the HTTP API to trusted local processes, which have every permission. The code that
+ * accepts the sockets must keep everyone else out.
  */
 import type { IncomingMessage, Server, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
@@ -53,7 +53,7 @@ export class OwnerHttp {
     socket.resume();
   }
 
-  /** Ends the page's streams and reads. The sockets stay their accepter's to close. */
+  /** Ends the page's streams and reads. The code that accepted the sockets must close them. */
   close(): void {
     this.#page.close();
   }

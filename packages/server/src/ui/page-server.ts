@@ -21,11 +21,11 @@ const SECRET_BYTES = 16;
 export interface PageServerOptions extends RelayOptions {
   /** Port 0 takes a free one. */
   readonly port: number;
-  /** Calls that this process answers itself. */
+  /** Calls that this process handles itself instead of relaying them. */
   readonly calls?: AnyTable<BareContext>;
   /** Whether the page shows the playground. Its session needs no member. */
   readonly isPlayground?: boolean;
-  /** Limit for a call that is no stream, in milliseconds. Default: 30,000. */
+  /** Timeout for non-streaming calls, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number;
   readonly onFault: (error: unknown) => void;
 }

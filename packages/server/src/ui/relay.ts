@@ -1,5 +1,5 @@
 /**
- * Passes the page's calls on to the members of a cluster elsewhere. The members judge every call, so the relay adds only credentials.
+ * Forwards the page's calls to the members of a remote cluster. The members authorize every call, so the relay adds only credentials.
  *
  * A call goes to the next member if that is safe: always for a read, and for a write only if no member has executed it.
  */
@@ -19,7 +19,7 @@ import { CALLS } from './tables.js';
 /** A member that has sent nothing for this long is probed. A paused process accepts connections, so only a probe reveals it. */
 const SILENCE_MS = 1_500;
 const PROBE_TIMEOUT_MS = 3_000;
-/** A member that has failed is asked last for this long. */
+/** Milliseconds for which a failed member is tried only after the others. */
 const AVOIDED_MS = 30_000;
 const LOGIN_TIMEOUT_MS = 30_000;
 const READ_ONLY = 'this page is read-only: quorate ui was started with --read-only';
@@ -28,7 +28,7 @@ export interface RelayOptions {
   /** Returns the members' client addresses as host:port, the best first, or the socket of a shared directory. It is called for each request. */
   readonly endpoints: () => readonly string[];
   readonly security?: CallSecurity | undefined;
-  /** The user as whom every visitor acts. Without it, visitors log in themselves. */
+  /** The user as whom every caller acts. Without it, callers log in themselves. */
   readonly credentials?: { readonly user: string; readonly password: string } | undefined;
   readonly isReadOnly?: boolean | undefined;
   readonly environment?: PageSession['environment'] | undefined;
@@ -62,7 +62,7 @@ export class Relay {
     this.#credentials = options.credentials;
   }
 
-  /** `readOnlyReason` refuses the writes of this visitor. */
+  /** Forwards one call. If `readOnlyReason` is set, refuses a write with that message. */
   readonly respond = async (
     name: string,
     exchange: PageExchange,
@@ -109,7 +109,7 @@ export class Relay {
       if (error instanceof CallError && error.code === 'login-needed') return undefined;
       throw error;
     });
-    // A user's name has priority over a client certificate, as for the other commands.
+    // Log in even if a client certificate was accepted: a given user name takes priority, as in the other CLI commands.
     const session = request.name === 'session' ? (reply?.value as PageSession | undefined) : undefined;
     if (reply !== undefined && (session?.isAuthEnabled !== true || session.loginBy === 'password')) return reply;
     this.#login ??= this.#logIn().finally(() => (this.#login = undefined));
@@ -123,7 +123,7 @@ export class Relay {
       const { value } = await this.#failOver({ name: 'login', body, signal: AbortSignal.timeout(LOGIN_TIMEOUT_MS) });
       this.#authorization = `Bearer ${(value as { readonly token: string }).token}`;
     } catch (error) {
-      // Repeating a wrong password would get the user throttled. Visitors log in themselves from now on.
+      // Repeating a wrong password would get the user throttled. Callers log in themselves from now on.
       if (error instanceof CallError && error.code === 'login-failed') this.#credentials = undefined;
       throw error;
     }
@@ -198,7 +198,7 @@ function valueOf(status: number, body: string): unknown {
   try {
     value = JSON.parse(body) as Partial<ErrorBody>;
   } catch {
-    // The response is not the page's.
+    // Not JSON, so the response did not come from the page's API.
   }
   if (status === 200 && value !== undefined) return value;
   if (typeof value?.error?.code === 'string') {

@@ -1,4 +1,4 @@
-/** The calls that need no login: who the visitor is, and logging in and out. */
+/** The calls that need no login: session details, login and logout. */
 import type { ServedDoor } from '@quorate/replica';
 import { settler } from '@quorate/replica/serving';
 import { ROOT } from '@quorate/store';
@@ -64,7 +64,7 @@ export function catchUp(door: Pick<ServedDoor, 'read'>): Promise<undefined> {
   return new Promise((resolve, reject) => door.read('linearizable', settler(resolve, reject)));
 }
 
-/** As in etcd's API here, only an administrator logs in without a leader, on the users that this member knows. */
+/** Logs a user in. As in the Auth service, only an administrator can log in without a leader, against this member's local state. */
 async function logIn(
   { name, password }: SessionCalls['login']['request'],
   { door, visitor, callers, trail, signal }: SessionContext,

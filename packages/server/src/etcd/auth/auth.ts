@@ -21,7 +21,7 @@ const TYPES: Readonly<Record<PermissionType, Permission['type'] | undefined>> = 
 /** etcd's error for a login at a member that cannot sign JSON Web Tokens, because the member has only the public key. */
 const NO_TOKENS: RpcFailure = { code: GRPC_CODES.UNKNOWN, refusal: 'Failed', message: 'auth: verifying-only mode' };
 
-/** Ignoring the field would set the empty password, where the caller means to set a secret one. */
+/** The error for a request with only `hashedPassword`. Ignoring that field would silently set the empty password. */
 const ONLY_HASHED = 'hashedPassword is not supported: send password';
 
 type Header = ReturnType<EtcdOwner['headers']['now']>;
@@ -156,7 +156,7 @@ export class AuthService {
     this.#read(reply, () => reply.whenCapacity(() => then(door.rights().auth, headers.now())));
   }
 
-  /** Judges the caller again after the read, because the response reveals whether a user exists. */
+  /** Authorizes the caller again after the read, because the response reveals whether a user exists. */
   #readAsRoot(reply: Pick<Reply<never>, 'fail'>, then: (auth: AuthState) => void): void {
     this.#read(reply, (auth) => {
       const refusal = this.#owner.refusalOf?.({ kind: 'root' });
@@ -193,8 +193,8 @@ export class AuthService {
   }
 
   /**
-   * Logs a user in on the present users. Without a leader, an administrator logs in on the users that this member knows, in order to save
-   * a backup. A member that knows a newer password refuses such a token.
+   * Logs a user in after a linearizable read. Without a leader, an administrator may log in against this member's local state, in order to
+   * save a backup. A member that knows a newer password refuses such a token.
    */
   #logIn(name: string, password: string, call: CallContext, reply: LoginReply): void {
     const { door } = this.#owner;

@@ -69,7 +69,7 @@ export class ClusterService {
     }
     cluster.add({ peerUrls: request.peerURLs, isLearner: request.isLearner, isStrict: this.#isStrict }).then(
       ({ memberId, members }) => {
-        // etcdctl prints the role in this response, so it is the one that was asked for. A list shows a learner until the promotion.
+        // Report the requested role, because etcdctl prints it. MemberList shows the member as a learner until its promotion.
         const messages = members.map((one) =>
           memberMessage(one.id === memberId ? { ...one, voter: !request.isLearner } : one),
         );

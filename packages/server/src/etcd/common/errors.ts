@@ -60,7 +60,10 @@ const STORE_ERRORS: Readonly<Record<Exclude<StoreErrorCode, OwnErrorCode>, EtcdE
   'permission-denied': 'PermissionDenied',
 };
 
-/** Maps a store error to an etcd error. The errors of increments, merges and tickets have no etcd equivalent. `position` is as in ErrorResponse. */
+/**
+ * Maps a store error to an etcd error. The errors of increments, merges and request ids have no etcd equivalent. `position` is as in
+ * ErrorResponse.
+ */
 export function storeFailure(code: StoreErrorCode, position: number = 0): RpcFailure {
   if (code === 'out-of-bounds') {
     const message = `etcdserver: ${outOfBoundsMessage(position)}`;

@@ -1,10 +1,10 @@
-/** Tells a stream that requires a leader when to send its client to another member. */
+/** Detects a lasting loss of the leader, so that a stream that requires one can send its client to another member. */
 import type { EtcdOwner } from './owner.js';
 
 /** A stream that requires a leader is closed after this many election timeouts without one [E24]. */
 const LEADERLESS_ELECTIONS = 3;
 
-/** Returns a function that cancels the wait. */
+/** Calls `lost` after LEADERLESS_ELECTIONS election timeouts without a leader. Returns a function that cancels the wait. */
 export function whenLeaderless({ door, settings }: EtcdOwner, lost: () => void): () => void {
   let timer: NodeJS.Timeout | undefined;
   const end = door.onLeaderChange((leaderId) => {

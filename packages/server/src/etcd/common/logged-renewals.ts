@@ -1,4 +1,7 @@
-/** The renewals that have lately gone through the Raft log (lease/renewals.ts). All callers share them, because an idle caller would never drop its own. */
+/**
+ * Caches the lease renewals that recently went through the Raft log (lease/renewals.ts). All callers share the cache, because an idle
+ * caller's own cache would never be pruned.
+ */
 import { type LeaseId, RENEWAL_SLACK_MS_MAX, renewalSlackMs } from '@quorate/store';
 
 /**
@@ -26,14 +29,14 @@ export class LoggedRenewals {
    * For each lease, the last renewal that went through the Raft log. The entries are kept in two maps, so that old entries can be dropped
    * cheaply.
    *
-   * New entries go into #latest. Periodically, #former is dropped as a whole and #latest takes its place. By then, every renewal in #former
-   * is too old to let a later renewal skip the log.
+   * New entries go into #latest. Periodically, #previous is dropped as a whole and #latest takes its place. By then, every renewal in
+   * #previous is too old to let a later renewal skip the log.
    */
   #latest = new Map<LeaseId, Logged>();
   #former = new Map<LeaseId, Logged>();
   #latestSince: ClockReadings | undefined;
 
-  /** Returns the lease's TTL, unless the slack of its last logged renewal is used up. */
+  /** Returns the lease's TTL if its last logged renewal is recent enough (renewalSlackMs()) for a new one to skip the log. */
   ttlWithinSlack(lease: LeaseId, at: ClockReadings): number | undefined {
     const logged = this.#latest.get(lease) ?? this.#former.get(lease);
     return logged && isWithin(renewalSlackMs(logged.ttlSeconds), logged.askedAt, at) ? logged.ttlSeconds : undefined;

@@ -20,7 +20,7 @@ export interface EtcdOwner {
   readonly cluster: Cluster;
   /** Memory limit for sorting, shared by all callers. Default: a separate limit per KvService. */
   readonly sortedLists?: SortedLists | undefined;
-  /** Shared by all callers. Default: separate ones per LeaseService. */
+  /** Cache of recent lease renewals, shared by all callers. Default: one per LeaseService. */
   readonly loggedRenewals?: LoggedRenewals | undefined;
   /**
    * Checks a permission. Returns the error if it is denied, else undefined. With `call`, the call's credentials must still be valid too.
@@ -34,14 +34,17 @@ export interface EtcdOwner {
    * which may have changed since the caller logged in.
    */
   readonly lossOf?: ((demand: Demand) => RpcFailure | undefined) | undefined;
-  /** Returns true while the member gives way to a second cluster. Only a call that waits must ask: ClientGate refuses new calls. */
+  /**
+   * Returns true while the member refuses clients because it has detected a second cluster (split brain). Only waiting calls need to check:
+   * ClientGate refuses new ones.
+   */
   readonly isYielding?: (() => boolean) | undefined;
   readonly headers: Headers;
   readonly settings: EtcdSettings;
   readonly watchTimes: WatchTimes;
   /**
-   * Calls `listener` once when the server or its member starts shutting down, or a check finds the member to differ, so that streams can
-   * end. If that has already happened, calls `listener` immediately. Returns a function that removes the listener.
+   * Calls `listener` once when the server or its member starts shutting down, or a consistency check finds that the member has diverged, so
+   * that streams can end. If that has already happened, calls `listener` immediately. Returns a function that removes the listener.
    */
   onStop(listener: () => void): () => void;
 }

@@ -2,7 +2,7 @@
  * Defines the interfaces between the handlers of etcd's RPCs and the two transports that carry the calls: gRPC (grpc-binding.ts) and the
  * JSON gateway (gateway.ts).
  *
- * The interfaces use callbacks instead of promises, so that a put request takes no additional turns of the event loop.
+ * The interfaces use callbacks instead of promises, so that a put request takes no additional iterations of the event loop.
  */
 import type { Method, ResponseHeader } from '@quorate/proto';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
@@ -39,13 +39,16 @@ export interface CallContext extends Requester {
   metadata(name: string): string | undefined;
   /** Size of the received request, in bytes. */
   readonly requestBytes: number;
-  /** Only gRPC carries a ticket, and only to the methods of TICKET_PATHS, which must pass it to the store. */
+  /**
+   * The request id that deduplicates a retried write. Only gRPC carries it, and only to the methods of TICKET_PATHS, which must pass it to
+   * the store.
+   */
   readonly ticket?: SentTicket | undefined;
-  /** The call's part of the budget. Undefined for callers that count as the member's owner. */
+  /** The call's reservation in the memory budget. Undefined for trusted local callers, which the budget does not limit. */
   readonly claim?: BudgetClaim | undefined;
   /** Whether the client has stopped waiting for the response. */
   readonly isCancelled: boolean;
-  /** Calls `listener` if the call ends without having been answered. The listener runs at most once. */
+  /** Calls `listener` if the call ends without a response. The listener runs at most once. */
   onCancel(listener: () => void): void;
 }
 
@@ -64,7 +67,10 @@ export interface List extends LongAnswer {
   release(): void;
 }
 
-/** Answers a unary call. Exactly one of ok(), list() and fail() is called, also after a cancellation: the answer ends the call's charge. */
+/**
+ * Responds to a unary call. Exactly one of ok(), list() and fail() is called, also after a cancellation: responding releases the call's
+ * memory reservation.
+ */
 export interface Reply<Response> {
   ok(message: Response): void;
   fail(failure: RpcFailure): void;
@@ -98,7 +104,7 @@ export type DirectHandler = (request: Uint8Array, call: DirectCall) => boolean;
 /** Some items of a message's repeated field, encoded as a message of their own. */
 export type EncodedSlice = readonly Uint8Array[];
 
-/** Sends a very large message over a transport that must convert its encoding first, which takes too long for one turn. */
+/** Sends a very large message over a transport that must convert its encoding first, which takes too long to do without yielding. */
 export interface SliceSender {
   /** Converts one more slice. Returns false if all are converted. */
   prepare(slices: readonly EncodedSlice[]): boolean;
@@ -127,8 +133,8 @@ export interface Duplex<Request, Response> {
   pause(): void;
   resume(): void;
   /**
-   * Ends the stream after the queued messages, as OK or with a failure. A handler also calls this after a cancellation, as soon as nothing
-   * that it waits for holds the call. That sends nothing, and ends the call's charge.
+   * Ends the stream after the queued messages, as OK or with a failure. A handler also calls this after a cancellation, as soon as no
+   * pending operation references the call. That sends nothing, and releases the call's memory reservation.
    */
   end(failure?: RpcFailure): void;
 }

@@ -29,9 +29,9 @@ const HEAP_BYTES_PER_KEY = 64;
 /** Requests that sort more than they have reserved may raise the total to this multiple of the limit for one request. */
 const OVERDRAFT = 1.5;
 
-/** One request's share of the memory. */
+/** Memory reserved for sorting one request's results. */
 export interface SortReservation {
-  /** Raises the share to `keys` results if it is smaller. Returns false if there is no memory for them. */
+  /** Grows the reservation to `keys` results if it is smaller. Returns false if there is no memory for them. */
   holds(keys: number): boolean;
   /** May be called more than once. */
   release(): void;

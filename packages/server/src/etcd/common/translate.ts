@@ -1,5 +1,6 @@
 /**
- * Checks etcd's requests before the translator that the embedded backend shares, and turns the store's responses into etcd's messages.
+ * Validates etcd's requests, converts them with the translator that the embedded API also uses, and turns the store's responses into etcd's
+ * messages.
  *
  * This file rejects only requests that cannot be represented as an operation, such as a range with an unknown sort order. The checks run in
  * the same order as in etcd, so that a request with several errors gets the same error [E1] [E6] [E9] [E10].

@@ -1,4 +1,4 @@
-/** Executes the write of a call that may have a ticket (docs/internals/decisions/0041-client-sessions.md). */
+/** Executes the write of a call that may have a request id (docs/internals/decisions/0041-client-sessions.md). */
 
 import type { LongListener } from '@quorate/core';
 import { GRPC_CODES } from '@quorate/proto';
@@ -10,7 +10,7 @@ import { storeFailure, writeFailure } from './errors.js';
 import type { EtcdOwner } from './owner.js';
 import type { CallContext, Reply, RpcFailure } from './service.js';
 
-/** The client takes this code as it does from a server that knows no tickets. */
+/** A server without request ids sends the same code, so the client handles both cases alike. */
 const TOO_EARLY: RpcFailure = {
   code: GRPC_CODES.UNIMPLEMENTED,
   refusal: 'Unimplemented',
@@ -22,7 +22,7 @@ function lost({ door }: EtcdOwner): RpcFailure {
   return { ...storeFailure('session-lost'), message };
 }
 
-/** Returns the failure of a write whose ticket must not enter the log. */
+/** Returns an error if the request id is for another cluster, or the cluster version does not support request ids. */
 export function ticketFailure(owner: EtcdOwner, ticket: SentTicket | undefined): RpcFailure | undefined {
   if (ticket === undefined) return undefined;
   if (ticket.clusterId !== 0n && ticket.clusterId !== owner.headers.clusterId) return lost(owner);

@@ -34,9 +34,12 @@ import {
 /** Maximum number of attempts to delete the key. An attempt can fail if the leader is lost, for example. */
 const RELEASE_ATTEMPTS_MAX = 30;
 const RELEASE_PAUSE_MS = 1_000;
-/** Copies of its name that a candidacy keeps: eight in the command that joins the queue, and the keys that it reads and watches. */
+/**
+ * Copies of the lock's name to reserve memory for: eight in the command that joins the queue, plus the keys that the call reads and
+ * watches.
+ */
 const NAME_COPIES = 16;
-/** Copies of its value: its own, and two in that command. */
+/** Copies of the value to reserve memory for: the call's own, and two in the command that joins the queue. */
 const VALUE_COPIES = 3;
 
 export interface CandidacyOptions {
@@ -160,7 +163,8 @@ export class Candidacy {
 
   #win(ticket: CandidateKey): void {
     if (this.#isOver) return;
-    // A member that gives way refuses new lease renewals, which drives the holder out, and the second cluster grants the same lock too.
+    // Grant no lock during a split brain. The holder may have lost it only because this member now refuses lease renewals, and the second
+    // cluster grants the same lock too.
     if (ticket.hasWaited && this.#owner.isYielding?.() === true) {
       this.#giveUp(ticket, etcdFailure('NoLeader'));
       return;
@@ -182,7 +186,7 @@ export class Candidacy {
   #giveUp(ticket: CandidateKey, failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#isOver = true;
-    // The retries outlast the answer, which would end the call's charge.
+    // Keep the call's memory reservation during the retries. The response would otherwise release it.
     const unpin = this.#options.call.claim?.pin();
     this.#release(ticket, 1, (attempt, isLast) => {
       if (attempt === 1) this.#done({ ok: false, failure });

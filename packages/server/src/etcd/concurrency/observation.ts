@@ -11,7 +11,7 @@ import type { CallContext, Duplex, RpcFailure } from '../common/service.js';
 import { keyOf, keyValueMessage } from '../common/translate.js';
 import { Candidates, candidatesOf, endOf, oldestOf } from './candidates.js';
 
-/** Copies of its name that an observation keeps: the name itself, and the ends of the ranges that it reads and watches. */
+/** Copies of the election's name to reserve memory for: the name itself, and the ends of the ranges that it reads and watches. */
 const NAME_COPIES = 5;
 
 export class Observation {
@@ -20,7 +20,6 @@ export class Observation {
   readonly #leaders: Duplex<LeaderRequest, LeaderResponse>;
   #endStop: () => void = () => {};
   #name = '';
-  /** Lookups of the leader that wait for the member. */
   #looks = 0;
   #watcher: Watcher | undefined;
   /** True while the stream's send buffer is full. */
@@ -98,7 +97,10 @@ export class Observation {
     });
   }
 
-  /** One write reaches all observers in one turn. Those without room look for the leader again once they have some. */
+  /**
+   * If the send buffer is full, defers the leader lookup until it drains and returns true. One write reaches all observers at once, so
+   * other streams may have filled the buffer.
+   */
   #defers(): boolean {
     if (!this.#leaders.isFull) return false;
     this.#isFull = true;

@@ -37,7 +37,7 @@ const READS: ReadonlySet<string> = new Set([
   'Dispatch',
 ]);
 
-/** The methods with which any user can cause long lines. */
+/** The methods with which any user can cause long audit log lines. */
 const KEY_WRITES: ReadonlySet<string> = new Set(['Put', 'DeleteRange', 'Txn']);
 
 const DENIED: ReadonlySet<number> = new Set([GRPC_CODES.PERMISSION_DENIED, GRPC_CODES.UNAUTHENTICATED]);
@@ -65,8 +65,8 @@ const REFUSED: ReadonlySet<number> = new Set([
 
 export interface AuditedReply extends Reply<unknown> {
   /**
-   * Reserves capacity for the line of an admitted call, so that no write is applied without one. False means that the call has been
-   * refused. After a wait, the call must be judged again, because the member's state may have changed.
+   * Reserves audit log capacity for an authorized call, so that no write is applied without its line. False means that the call has been
+   * refused. After a wait, the call must be authorized again, because the member's state may have changed.
    */
   reserve(request: unknown): boolean | Promise<boolean>;
   release(): void;
@@ -90,11 +90,11 @@ export function auditedReply(
   const isAdmitted = (): boolean => !callers.isNeeded || who().user !== undefined;
   // Do not log an unknown user name: it may be a password or token sent in the wrong field.
   const hidesName = name === 'Authenticate' && !callers.hasUser((request as { readonly name: string }).name);
-  // A caller without a login gets a brief line, unless its password proves right.
+  // An unauthenticated caller gets a truncated log line, unless its password proves correct.
   let isWhole = isAdmitted();
   let fields = fieldsOf(isWhole ? request : startOf(request));
   const reads = name === 'Txn' ? readsOf(request as TxnRequest) : undefined;
-  // The fields of a transaction are its writes.
+  // fieldsOf() lists only a transaction's writes, so a transaction without fields is read-only.
   const isRead = (): boolean => READS.has(name) || (name === 'Txn' && fields === undefined);
   let release: Release | undefined;
   const refuse = (): false => {
@@ -106,15 +106,15 @@ export function auditedReply(
   return {
     reserve: (admitted) => {
       if (!isWhole && isAdmitted()) [fields, isWhole] = [fieldsOf(admitted), true];
-      // A caller without a user gets no reservation, because such a caller could otherwise keep the long writes of all users out.
-      // isAdmitted() comes first, because it also remembers the caller before the call can change that caller's password.
+      // An unauthenticated caller gets no reservation, or it could block the large writes of all users. isAuthenticated() comes first,
+      // because it also caches the caller's identity before the call can change that caller's password.
       if (!isAdmitted() || !KEY_WRITES.has(name) || release !== undefined) return true;
       const room = trail.reserve(fields, call.requestBytes);
       if (!(room instanceof Promise)) {
         release = room;
         return room !== undefined || refuse();
       }
-      // A write that waits keeps only a brief description on the heap. It comes here again when it runs.
+      // A write that waits keeps only a brief description on the heap. reserve() is called again when the write runs.
       [fields, isWhole] = [brieflyAbout(fields) as AuditFields | undefined, false];
       return room.then((granted) => {
         release = granted;
@@ -190,10 +190,10 @@ export function auditedStream(
   duplex: Duplex<unknown, unknown>,
 ): Duplex<unknown, unknown> {
   const trail = auditTrail(audit, name, call, whoOf(callers, call));
-  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request is answered before
-  // the next request is read.
+  // Fields of the stream's latest request, kept for the audit log. One variable is enough, because each watch request gets its response
+  // before the next request is read.
   let about: object | undefined;
-  // The descriptions are kept outside the heap, because the budget charges a watch only for its keys.
+  // Audit fields by watch id. Stored off the heap, because the memory budget counts only a watch's keys.
   const watches = new Map<number, Buffer>();
   const aboutWatch = (watchId: number): object | undefined => {
     const kept = watches.get(watchId);

@@ -1,4 +1,4 @@
-/** Tells the budget that a read is small, which only its method knows. */
+/** Lets the memory budget check whether a Range or Txn call has a small response, which the transport cannot know. */
 import { type RangeRequest, SERVICES, type TxnRequest } from '@quorate/proto';
 import type { ServedStore } from '@quorate/replica';
 import type { RangeOperation } from '@quorate/store';
@@ -9,7 +9,7 @@ import type { Served, UnaryMethodHandler } from '../common/service.js';
 import { loneRangeOperation, Refused, rangeOperation } from '../common/translate.js';
 
 const { Range, Txn } = SERVICES['etcdserverpb.KV'];
-/** Most steps through the store that finding the size of a response may take. */
+/** Maximum iterator steps spent on estimating the size of a response. */
 const STEPS_MAX = 256;
 /** Bytes of a result besides its key and value. */
 const RESULT_BYTES = 64;
@@ -30,7 +30,7 @@ export function budgeted(
       if (claim !== undefined && reads !== undefined) claim.isSmall = () => isSmall(door.store(), reads);
       one.handler(request, call, reply);
     };
-    // The direct path cannot tell that a read is small, so it serves none that may have to wait for room.
+    // The fast path cannot report that a read is small, so skip it while unread responses are filling the memory budget.
     return {
       ...one,
       handler,
@@ -39,7 +39,7 @@ export function budgeted(
   });
 }
 
-/** Returns the ranges of a call that consists of nothing else. */
+/** Returns the call's range operations, or undefined if it has any other operation. */
 function readsOf(path: string, request: unknown): readonly RangeOperation[] | undefined {
   try {
     if (path === Range.path) return [loneRangeOperation(request as RangeRequest)];

@@ -1,11 +1,11 @@
 /**
- * Stands between a streaming call and its handler, because a stream can outlive the permission with which it was opened. Holds the call's
- * messages back until the caller is admitted, and then judges the caller again at each message in either direction.
+ * Wraps a streaming call, because a stream can outlive the permission with which it was opened. Buffers the call's messages until the
+ * caller is authorized, then authorizes the caller again for each message in either direction.
  */
 import type { Codec } from '@quorate/proto';
 import type { CallContext, Duplex, RpcFailure, SliceSender, StreamMethodHandler } from '../common/service.js';
 
-/** The checks of one stream. Each returns the error that ends the stream, if any. */
+/** The permission checks of one stream. Each returns the error that ends the stream, if any. */
 export interface StreamJudge {
   received(request: unknown): RpcFailure | undefined;
   sending(): RpcFailure | undefined;
@@ -18,13 +18,13 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
   readonly slices: SliceSender | undefined;
   readonly #stream: Duplex<unknown, unknown>;
   readonly #call: CallContext;
-  /** Requests that arrived before the caller was admitted. Undefined afterwards. */
+  /** Requests that arrived before the caller was authorized. Undefined afterwards. */
   #early: unknown[] | undefined = [];
   #isWaiting = false;
   #isHalfClosed = false;
   #isRefused = false;
   #judge: StreamJudge | undefined;
-  /** Keeps the call charged until the handler's end(), because refuse() ends the stream while the handler may still wait. */
+  /** Releases the call's memory reservation at the handler's end(). refuse() may end the stream earlier, while the handler still waits. */
   #unpin: (() => void) | undefined;
   #receive: (request: unknown) => void = nothing;
   #halfClosed: () => void = nothing;
@@ -44,14 +44,14 @@ export class JudgedStream implements Duplex<unknown, unknown>, CallContext {
     });
   }
 
-  /** Stops reading until begin(), so that a caller who is not admitted yet cannot pile up requests. */
+  /** Stops reading until begin(), so that a caller who is not authorized yet cannot pile up requests. */
   wait(): void {
     if (this.#early === undefined || this.#isRefused) return;
     this.#isWaiting = true;
     this.#stream.pause();
   }
 
-  /** Hands the stream to its handler. Without `judge`, the handler makes its own checks. */
+  /** Hands the stream to its handler. Without `authorizer`, the handler makes its own checks. */
   begin(handler: StreamMethodHandler<unknown, unknown>, judge: StreamJudge | undefined): void {
     const early = this.#early ?? [];
     this.#early = undefined;

@@ -1,5 +1,5 @@
 /**
- * The right that each method needs while authentication is enabled. The server fails to start if a method is missing here.
+ * The permission that each method needs while authentication is enabled. The server fails to start if a method is missing here.
  *
  * docs/operating/users.md documents the same permissions.
  */
@@ -19,15 +19,15 @@ import { nameOf } from '../../auth/callers.js';
 import { keyOf, rangeEndOf } from '../common/translate.js';
 import { candidatesOf, endOf } from '../concurrency/candidates.js';
 
-/** The checks that a method needs besides those of UserDoor (user-door.ts), which judges each operation on the store. */
+/** The checks that a method needs besides those of UserDoor (user-door.ts), which authorizes each operation on the store. */
 export interface Right {
   /** Set if the method ignores the call's credentials. */
   readonly isForAnyone?: true;
   /** The permission to check before the method runs. For a stream, `request` is undefined. */
   readonly before?: (request: never) => Demand;
-  /** The permission to check on the state that answers: when the response is built, and before each message of a stream. */
+  /** The permission to check against the current state when the response is built, and before each message of a stream. */
   readonly answer?: (request: never) => Demand | undefined;
-  /** Default: `data`. See ClientGate. */
+  /** The kind of call, which decides whether a member that refuses clients still serves it (ClientGate). Default: `data`. */
   readonly purpose?: Purpose;
   /** Whether a learner serves the request. By default, only voters do. */
   readonly atLearner?: (request: never) => boolean;
@@ -38,7 +38,9 @@ const root = (): Demand => ({ kind: 'root' });
 const backup = (): Demand => ({ kind: 'backup' });
 
 const OPERATIONS: Right = {};
-/** A call that changes something is judged again where the change is decided. Its response must not turn into a refusal afterwards. */
+/**
+ * A write is authorized again where it is executed. There is no check on its response, which must not report an applied write as denied.
+ */
 const ROOT: Right = { before: root };
 const ROOT_READS: Right = { before: root, answer: root };
 
@@ -51,7 +53,7 @@ const RIGHTS: Readonly<Record<string, Right>> = {
   '/etcdserverpb.KV/DeleteRange': OPERATIONS,
   '/etcdserverpb.KV/Txn': OPERATIONS,
   '/etcdserverpb.KV/Compact': OPERATIONS,
-  // Each watch of a stream is judged on its own, in watch/watch-stream.ts and watch/single-watch.ts.
+  // Each watch of a stream is authorized on its own, in watch/watch-stream.ts and watch/single-watch.ts.
   '/etcdserverpb.Watch/Watch': OPERATIONS,
   '/etcdserverpb.Lease/LeaseGrant': OPERATIONS,
   '/etcdserverpb.Lease/LeaseRevoke': OPERATIONS,
@@ -113,11 +115,11 @@ const RIGHTS: Readonly<Record<string, Right>> = {
     }),
   },
   '/v3electionpb.Election/Resign': OPERATIONS,
-  // Only a stream's first request names the queue, so queue/queue.ts judges each message.
+  // Only a stream's first request names the queue, so queue/queue.ts authorizes each message.
   '/quoratepb.Queue/Dispatch': OPERATIONS,
 };
 
-/** Throws if the method is missing from RIGHTS. */
+/** Throws if the method is missing from METHOD_POLICIES. */
 export function rightOf(path: string): Right {
   const right = RIGHTS[path];
   if (right === undefined) throw new Error(`${path} has no row in the permission table, so it is not served`);

@@ -1,5 +1,5 @@
 /**
- * Presents the calls of etcd's API to admit(), and runs each on behalf of its caller.
+ * Authenticates and rate-limits each etcd API call through admit(), then runs it on behalf of its caller.
  *
  * Each active caller gets its own instances of the etcd services, so no service state is shared between users. These instances access the
  * store through a UserDoor (user-door.ts), a wrapper that checks the caller's permissions.
@@ -106,7 +106,7 @@ export class ServicesByCaller {
         rule,
         request,
         way: misdirection === undefined ? this.#way : () => fail(misdirection),
-        // A login counts as a backup only at a closed gate.
+        // A login gets the exemption for backups only while the member refuses ordinary clients.
         purpose: this.#way.gate.isOpen ? 'data' : this.#purposeOf(right, call),
         catchesUp: always,
         audit: (log) => {
@@ -183,7 +183,7 @@ export class ServicesByCaller {
     };
   }
 
-  /** Whether a call has to wait. The transport can no longer catch the exception of such a call, so this method does. */
+  /** Returns whether admit() went asynchronous. If so, handles its rejection here, because the transport can no longer catch it. */
   #waits(admission: unknown, fail: (failure: RpcFailure) => void): boolean {
     if (!(admission instanceof Promise)) return false;
     admission.catch((error: unknown) => {
@@ -229,7 +229,10 @@ function refusalOf(door: UserDoor, demand: Demand, ifCostly?: 'denied'): RpcFail
   return code && storeFailure(code);
 }
 
-/** An invalid token makes a client log in again and resume, whereas a denial ends its stream for good. */
+/**
+ * Returns the error for a stream that has lost its permission. After "invalid token" a client logs in again and resumes, whereas
+ * "permission denied" is final.
+ */
 function lossOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
   if (door.stillMay(demand)) return undefined;
   return door.isOutdated ? INVALID_TOKEN : etcdFailure('PermissionDenied');
@@ -237,7 +240,7 @@ function lossOf(door: UserDoor, demand: Demand): RpcFailure | undefined {
 
 /**
  * Wraps `reply`, so that the caller's permissions are checked when the response is sent. The check sees the same state as the service did,
- * because a service reads and responds within one event loop turn.
+ * because a service reads and responds within one event loop iteration.
  */
 function judged(reply: Reply<unknown>, door: UserDoor, demand: Demand): Reply<unknown> {
   const answer = (then: () => void): void => {

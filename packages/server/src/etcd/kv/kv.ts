@@ -64,7 +64,7 @@ import { omitsPrevious, omittingPut, PendingPut, plainPutCommand } from './plain
 import { streamRange } from './range-stream.js';
 import { scannedKeys } from './txn-work.js';
 
-/** Most compared keys of a read-only transaction that never waits for its turn. */
+/** A read-only transaction that scans at most this many keys is never throttled. */
 const CHEAP_KEYS_MAX = 100;
 
 const NO_BYTES = new Uint8Array(0);
@@ -111,7 +111,7 @@ export class KvService {
   #range(request: RangeRequest, reply: Reply<RangeResponse>): void {
     const operation = loneRangeOperation(request);
     const answer = (): void => this.#answerRange(operation, reply);
-    // The count at an earlier revision goes through the changes since then.
+    // Throttle reads of an earlier revision, because counting their keys scans all changes since then.
     this.#readWithBackpressure(
       request.serializable,
       reply,
@@ -232,7 +232,7 @@ export class KvService {
     this.#readWithBackpressure(isSerializableTxn(request), reply, isCostly ? this.#inTurn(reply, query) : query);
   }
 
-  /** One read barrier releases all waiting reads together. A read that has to wait for its turn goes through the checks again. */
+  /** Throttles an expensive read, because one read barrier releases all waiting reads together. A deferred read repeats its checks. */
   #inTurn(reply: Pick<Reply<never>, 'fail' | 'whenCapacity'>, read: () => void): () => void {
     const inTurn = (): void => {
       if (turns.isSpent) turns.wait(() => this.#readWithBackpressure(true, reply, inTurn));
@@ -293,7 +293,7 @@ export class KvService {
   ): void {
     this.#read(isSerializable, reply, () => {
       let hasWaited = false;
-      // The member may have been found to differ from the others during the wait.
+      // Check again after a wait: a consistency check may have found meanwhile that the member has diverged.
       reply.whenCapacity(() => (hasWaited ? this.#read(true, reply, then) : then()));
       hasWaited = true;
     });
@@ -360,7 +360,7 @@ function checkStreamable(operation: RangeOperation): void {
   }
 }
 
-/** Wraps a handler to catch `Refused` errors and send them to the client. */
+/** Wraps a handler to catch an InvalidRequestError and send it to the client. */
 function refusing<Request, Message>(
   handler: UnaryMethodHandler<Request, Message>,
 ): UnaryMethodHandler<Request, Message> {

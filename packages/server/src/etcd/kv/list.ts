@@ -18,7 +18,10 @@ const NO_SORT_CAPACITY: RpcFailure = {
   message: 'etcdserver: the list has more keys to sort than this member has memory for: ask for fewer',
 };
 
-/** The error for an applied write must not invite the client to send the write again. Quorate's client knows the start of this text. */
+/**
+ * Builds the error for a write that was applied but whose response failed. It must not cause a retry. Quorate's client matches the start of
+ * this text.
+ */
 function appliedBut(reason: string): RpcFailure {
   return {
     code: GRPC_CODES.RESOURCE_EXHAUSTED,
@@ -37,7 +40,7 @@ export class OpenList implements List {
   readonly #reservation: SortReservation;
   readonly #isWrite: boolean;
 
-  /** The response's walks must be kept already, or have been created in the current event loop turn. */
+  /** The range iterators in `walks` must be retained with keep(), or have been created in the current event loop iteration. */
   constructor(header: ResponseHeader, { response, walks }: LongAnswer, reservation: SortReservation, isWrite = false) {
     this.header = header;
     this.response = response;

@@ -9,7 +9,7 @@ import type { CallContext, Duplex } from '../common/service.js';
 import { keyValueMessage } from '../common/translate.js';
 import { TOO_SLOW } from './list.js';
 
-/** Streams the results of the range iterator `walk`. Call this in the same event loop turn that created the iterator. */
+/** Streams the results of the range iterator `walk`. Call this in the same event loop iteration that created the iterator. */
 export function streamRange(
   walk: RangeWalk,
   parts: Duplex<RangeRequest, RangeStreamResponse>,

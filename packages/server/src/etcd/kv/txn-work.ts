@@ -7,10 +7,10 @@ import { countEntries } from '@quorate/store/read/read-view';
 import { SCANNED_KEYS_MAX, scansOf, totalWork } from '@quorate/store/write/scans';
 import { Refused } from '../common/translate.js';
 
-/** The work of passing a deleted key, in visits of a live one. */
+/** Cost of skipping a deleted key, relative to visiting a live key. */
 const DELETED_WEIGHT = 1 / 8;
 
-/** Returns the work of a transaction's scans, in keys. Throws a Refused if that is too much. */
+/** Returns the cost of a transaction's scans, in keys. Throws an InvalidRequestError if the cost exceeds the limit. */
 export function scannedKeys(door: ServedDoor, txn: TxnOperation): number {
   const total = totalWork(scansOf(txn), ({ range, weight }) => {
     const counted = door.store().range(rangeOf(range.key, range.rangeEnd, { countOnly: true }));

@@ -78,7 +78,7 @@ export class LeaseService {
       ...(request.useReserve && { useReserve: true as const }),
     } as const;
     executeWrite(this.#owner, operation, call, reply, (granted) => {
-      // A repeated request has drawn another id, and must get that of its first attempt.
+      // Use the lease id from the result: a deduplicated retry has generated a new id, but must return that of its first attempt.
       if (granted.kind === 'lease')
         reply.ok({ header: headers.now(), ID: granted.lease, TTL: granted.ttlSeconds, error: '' });
     });
@@ -90,7 +90,7 @@ export class LeaseService {
     executeWrite(this.#owner, operation, call, reply, ({ revision }) => reply.ok({ header: headers.now(revision) }));
   }
 
-  /** Lease deadlines are replicated, so any up-to-date member can answer this request. */
+  /** Lease deadlines are replicated, so any up-to-date member can serve this request. */
   #timeToLive(request: LeaseTimeToLiveRequest, reply: Reply<LeaseTimeToLiveResponse>): void {
     this.#owner.door.read('linearizable', (result) => {
       const answer = (): void => (result.ok ? reply.ok(this.#timeLeft(request)) : reply.fail(memberFailure(result)));
@@ -138,8 +138,8 @@ export class LeaseService {
 }
 
 /**
- * Builds a list once there is room for its response, and not in a turn that other lists have used up. A failure waits too, because the
- * check of permissions before any response may visit all keys of the leases.
+ * Runs `list` once its response can be buffered and the event loop has time for expensive work. Failures wait too, because the permission
+ * check before any response may visit all keys of the leases.
  */
 function inTurn(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): void {
   reply.whenCapacity(() => (turns.isSpent ? turns.wait(() => inTurn(reply, list)) : turns.run(list)));
@@ -147,9 +147,9 @@ function inTurn(reply: Pick<Reply<never>, 'whenCapacity'>, list: () => void): vo
 
 /** Maximum renewals in flight per stream. */
 const RENEWALS_MAX = 1024;
-/** Renewals in flight that the stream's own charge covers. */
+/** Renewals in flight that the stream's base memory reservation covers. */
 const RENEWALS_FREE = 1;
-/** Renewals in flight for which a stream competes with other requests. It gets more only from spare room. */
+/** Up to this many renewals in flight, a stream competes for memory like any request. Beyond that, it gets only spare memory. */
 const RENEWALS_NEEDED = 32;
 
 /** The fields of a keep-alive response other than its header. */
@@ -160,17 +160,17 @@ interface Renewed {
 }
 
 /**
- * One client's stream of lease renewals, answered in order. To bound memory, the server pauses reading from the stream while too many
- * renewals are in flight, while the budget has no room for another, or while the client leaves responses unread.
+ * One client's stream of lease renewals, with responses in request order. To bound memory, the server pauses reading from the stream while
+ * too many renewals are in flight, while the memory budget cannot cover another, or while the client leaves responses unread.
  */
 class KeepAlive {
   readonly #owner: EtcdOwner;
   readonly #renewals: Renewals;
   readonly #stream: Duplex<LeaseKeepAliveRequest, LeaseKeepAliveResponse>;
   readonly #claim: BudgetClaim | undefined;
-  /** Keeps the stream charged after its end, until its last renewal is decided. */
+  /** Releases the stream's memory reservation, which outlives the stream until its last renewal completes. */
   readonly #unpin: (() => void) | undefined;
-  /** Number of renewals in flight that are paid for. */
+  /** Number of renewals in flight for which memory is reserved. */
   #allowed = RENEWALS_FREE;
   #endStop: () => void = () => {};
   /** Responses that wait for earlier ones, by request number. */
@@ -179,7 +179,7 @@ class KeepAlive {
   #last: Renewed | undefined;
   #received = 0;
   #answered = 0;
-  /** Renewals that the member has yet to decide. */
+  /** Number of renewals that have no result yet. */
   #undecided = 0;
   #isFull = false;
   #isPaused = false;
@@ -262,14 +262,14 @@ class KeepAlive {
   #regulate(): void {
     if (this.#isOver) return;
     const mustPause = !this.#payForNext() || this.#isFull;
-    // Making room may have evicted this very stream.
+    // Reserving memory may have evicted this stream itself.
     if (this.#isOver || mustPause === this.#isPaused) return;
     this.#isPaused = mustPause;
     if (mustPause) this.#stream.pause();
     else this.#stream.resume();
   }
 
-  /** Adjusts the charge to the renewals in flight. Returns whether it covers one more. */
+  /** Adjusts the memory reservation to the renewals in flight. Returns whether it covers one more. */
   #payForNext(): boolean {
     const inFlight = this.#received - this.#answered;
     if (inFlight === 0) this.#allow(RENEWALS_FREE);

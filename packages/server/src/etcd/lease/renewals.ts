@@ -7,8 +7,8 @@
  *   that was just deposed may miss a revocation.
  * - A follower does a linearizable read first, and so does a leader with unapplied entries.
  *
- * A renewal always goes through the log if the lease was revoked and granted again, if the caller has lost its permission, or if
- * checking the permission would take long. The store remembers the verdict when it applies that renewal.
+ * A renewal always goes through the log if the lease was revoked and granted again, if the caller has lost its permission, or if checking
+ * the permission would take long. The store caches the result of that check when it applies that renewal.
  *
  * Clock skew between members does not matter, because this member measures the slack on its own clock. The measurement starts when the
  * member submits the renewal, which is always before the leader timestamps the log entry.

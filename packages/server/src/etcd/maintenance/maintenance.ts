@@ -75,7 +75,10 @@ export class MaintenanceService {
     ];
   }
 
-  /** Quorate's own client names no user agent, unlike etcd's. Its releases before 0.6.0 read only Quorate's format. */
+  /**
+   * Chooses the snapshot's format by the `user-agent` header, which only etcd's clients send. Quorate's clients before 0.6.0 read only
+   * Quorate's format.
+   */
   #snapshot(call: CallContext): StateSnapshot {
     const { door, settings } = this.#owner;
     const isForEtcd = settings.hasEtcdSnapshots === true && call.metadata('user-agent') !== undefined;
@@ -112,7 +115,10 @@ export class MaintenanceService {
     };
   }
 
-  /** A member that lags would give a later revision the date of its own latest one. */
+  /**
+   * Returns the wall-clock time of a revision, or 0 if unknown. For a revision that it has not applied yet, a lagging member would wrongly
+   * report the time of its latest one.
+   */
   #dateOf(revision: number): number {
     if (revision <= 0) return 0;
     const store = this.#owner.door.store();
@@ -195,7 +201,7 @@ export class MaintenanceService {
   }
 
   /**
-   * Answers etcd's Downgrade call. The request is validated but no downgrade ever starts, because Quorate has no older etcd storage format
+   * Handles etcd's Downgrade call. The request is validated but no downgrade ever starts, because Quorate has no older etcd storage format
    * to switch to.
    */
   #downgrade(request: DowngradeRequest, reply: Reply<DowngradeResponse>): void {

@@ -32,7 +32,7 @@ export function streamSnapshot(
     SnapshotResponse.encodeInto(writer, { remainingBytes, blob, version });
     blobs.sendEncoded(writer.takeParts());
   };
-  // Send one chunk per event loop turn, so that a fast reader does not starve other clients.
+  // Send one chunk per event loop iteration, so that a fast reader does not starve other clients.
   const sendChunk = (): void => {
     next = undefined;
     if (isOver || call.isCancelled || blobs.isFull) return;

@@ -1,6 +1,7 @@
 /**
- * A member's dispatchers: one for each queue that has workers here, whoever their users are. Any client decides what is below a queue's
- * name, so all dispatchers together get a fixed share of the heap. Beyond that the largest ends, and its workers dispatch for themselves.
+ * A member's job dispatchers: one for each queue that has workers here, shared by all users. Clients can put any amount of data under a
+ * queue's prefix, so all dispatchers together get a fixed share of the heap. Beyond that the largest is stopped, and its workers find jobs
+ * themselves.
  */
 import {
   type CallOptions,
@@ -20,7 +21,7 @@ const HEAP_SHARE = 1 / 8;
 /** Estimated heap bytes of an idle dispatcher, and of one record or copied key, without the key's own bytes. */
 const DISPATCHER_BYTES = 16 * 1024;
 const RECORD_BYTES = 256;
-/** Most events in one batch. After a larger deletion, reading the queue again costs less than copying the events. */
+/** Max events in one batch. After a larger deletion, reading the queue again costs less than copying the events. */
 const EVENTS_MAX = 10_000;
 
 const NO_ROOM = new Error("the dispatchers of queues have used up their share of this member's heap");
@@ -60,7 +61,7 @@ export class Dispatchers {
   }
 }
 
-/** The backend of one dispatcher. It estimates that dispatcher's memory whenever keys pass. */
+/** Store access for one dispatcher. Updates the estimate of that dispatcher's memory on each read and watch batch. */
 class MeteredBackend extends MemberBackend {
   bytes = 0;
   readonly dispatcher: Dispatcher;

@@ -8,7 +8,7 @@ import { type CallContext, type Duplex, type RpcFailure, type Served, stream } f
 import { keyOf } from '../common/translate.js';
 import type { Dispatchers } from './dispatchers.js';
 
-/** Longest name of a queue. The stream keeps the name, and the budget charges only for the stream. */
+/** Maximum length of a queue name. The stream keeps the name in memory, and the memory budget does not count it. */
 const NAME_LENGTH_MAX = 512;
 
 export class QueueService {

@@ -38,7 +38,9 @@ export class CallCount {
     this.#versions.count(clientVersion, this.kind === 'unary');
   }
 
-  /** Records the end of a call, and returns its milliseconds. `begunMs` is the call's start time, from `performance.now()`. */
+  /**
+   * Records the end of a call, and returns its duration in milliseconds. `startedMs` is the call's start time, from `performance.now()`.
+   */
   end(code: number, begunMs: number): number {
     const milliseconds = performance.now() - begunMs;
     const known = code < this.ended.length ? code : GRPC_CODES.UNKNOWN;

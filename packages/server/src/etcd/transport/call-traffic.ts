@@ -22,20 +22,20 @@ const WITHOUT_RESULT: ReadonlySet<number> = new Set([
 
 type ClientDetails = Pick<CallContext, 'metadata' | 'certificateName' | 'address'>;
 
-/** The facts that a transport keeps about a unary call, because the request's bytes are gone when the call ends. */
+/** Details that a transport saves about a unary call for the slow request log, because the request's bytes are gone when the call ends. */
 export interface TrafficFacts {
   /** The start of the first key, or the command of a plain put. */
   subject: string | Uint8Array | undefined;
   isReadOnly: boolean;
   readonly requestBytes: number;
-  /** The phases until a list began. */
+  /** Time spent in each phase before a streamed range response began. */
   phases: Phases | undefined;
 }
 
 export interface CallEnd {
   readonly protocol: 'grpc' | 'gateway';
   readonly code: number;
-  /** The code that the member gave. It differs from `code` if the client had stopped waiting. */
+  /** The handler's gRPC code. It differs from `code` if the client had stopped waiting. */
   readonly ownCode: number;
   readonly begunMs: number;
   readonly milliseconds: number;
@@ -71,7 +71,7 @@ function senderOf(client: ClientDetails): TrafficSource {
   };
 }
 
-/** The traffic of one method. */
+/** Records one method's calls for the slow request log and `quorate top`. */
 export class CallTraffic {
   readonly #traffic: Traffic;
   readonly #method: string;
@@ -91,18 +91,18 @@ export class CallTraffic {
           : 'other';
   }
 
-  /** Notes the facts of a decoded request. */
+  /** Saves the first key of a decoded request, and whether a transaction is read-only. */
   received(facts: TrafficFacts, request: unknown): void {
     const isTxn = this.#method === 'Txn';
     if (isTxn) facts.isReadOnly = !hasWrites(request as TxnRequest);
-    // The `name` of a lock or an election has bytes. That of a user or role is a string, and no key.
+    // The `name` of a lock or election is a byte array and counts as a key. A user's or role's `name` is a string and does not.
     const fields = request as { readonly key?: unknown; readonly name?: unknown };
     const key = isTxn ? firstKeyOf(request as TxnRequest) : (fields.key ?? fields.name);
     if (key instanceof Uint8Array && key.length > 0)
       facts.subject = nodePlatform.latin1(key, 0, Math.min(key.length, NAME_BYTES_MAX));
   }
 
-  /** Call this when the member hands over a list, whose sending may take many turns. */
+  /** Records the call's phase timings. Call this before streaming a range response, which may take long. */
   listing(facts: TrafficFacts, begunMs: number): void {
     facts.phases = this.#traffic.phasesOf(this.#kindOf(facts) ?? 'other', begunMs, true);
   }

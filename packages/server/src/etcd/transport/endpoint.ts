@@ -130,7 +130,7 @@ export class EtcdEndpoint {
     this.#server = grpcServer(this.#services, this.counts, {
       messageBytesMax: this.#messageBytesMax,
       txnOperationsMax: settings.txnOperationsMax,
-      // The budget has these two limits, for all protocols together.
+      // Disable these two limits: the memory budget enforces them across all protocols.
       connectionsMax: Number.MAX_SAFE_INTEGER,
       serverQueueBytesMax: Number.MAX_SAFE_INTEGER,
       accountantOf: (socket) => new GrpcClaims(budget, socket),
@@ -188,7 +188,8 @@ export class EtcdEndpoint {
       listener();
     };
     this.#stopListeners.add(once);
-    // Streams end as at a stop, because etcd's clients then move their watches to another member. `NoLeader` would end those for good.
+    // A quarantine ends streams with the shutdown error, so that etcd's clients move their watches to another member. `NoLeader` would end
+    // the watches permanently.
     forgetQuarantine = door.onQuarantine?.(once);
     return forget;
   }

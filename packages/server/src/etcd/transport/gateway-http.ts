@@ -25,7 +25,7 @@ const DEADLINE: RpcFailure = {
   message: 'context deadline exceeded',
 };
 
-/** The error for a call that the budget refuses or ends. `isUnread` says that no handler has seen the request. */
+/** The error for a call that the memory budget refuses or evicts. `isUnread` says that no handler has seen the request. */
 export function evicted(message: string, cause: Cause = 'full', isUnread = true): RpcFailure {
   if (cause === 'late') return { code: GRPC_CODES.DEADLINE_EXCEEDED, refusal: 'DeadlineExceeded', message };
   return { code: GRPC_CODES.UNAVAILABLE, refusal: isUnread ? 'NoRoom' : 'Interrupted', message, retryAfterMs: 1000 };
@@ -34,7 +34,7 @@ export function evicted(message: string, cause: Cause = 'full', isUnread = true)
 /** The context of a call over HTTP. */
 export class HttpCallContext implements CallContext {
   requestBytes = 0;
-  /** Whether a handler has got the call. */
+  /** Whether the call has been passed to its handler. */
   isServed = false;
   readonly claim: BudgetClaim | undefined;
   readonly #incoming: IncomingMessage;
@@ -87,7 +87,7 @@ export class HttpCallContext implements CallContext {
     return this.#isCancelled;
   }
 
-  /** Whether the call was answered or cancelled. */
+  /** Whether the call has its response or was cancelled. */
   get isDone(): boolean {
     return this.#isOver || this.#isCancelled;
   }
@@ -104,7 +104,7 @@ export class HttpCallContext implements CallContext {
   onCancel(listener: () => void): void {
     if (this.#isCancelled) listener();
     else this.#onCancel = listener;
-    // A call that has its whole request and listens for its cancellation may wait without end, as one for a lock does.
+    // Mark the reservation as long-lived: a fully received call with a cancel listener, such as Lock, may wait indefinitely.
     if (this.#incoming.readableEnded) this.claim?.enter('standing');
     if (this.#isHalfClosed) this.#halfClosed(this.#incoming.socket);
   }
@@ -130,7 +130,7 @@ export class HttpCallContext implements CallContext {
     this.#onCancel?.();
   }
 
-  /** Marks the call as answered. Closes the connection if the request has not fully arrived. */
+  /** Marks the call as finished. Closes the connection if the request has not fully arrived. */
   over(): void {
     clearTimeout(this.#timer);
     this.#isOver = true;
@@ -143,7 +143,7 @@ function hangUp(incoming: IncomingMessage, outgoing: ServerResponse): void {
   const { socket } = incoming;
   const close = (): void => {
     if (incoming.complete || socket.destroyed) return;
-    // An HTTP/2 stream loses no response by ending early.
+    // An HTTP/2 stream can be closed at once without losing its response.
     if (socket instanceof StreamSocket) socket.destroySoon();
     const end = discardBody(incoming, Infinity, () =>
       incoming.readableEnded ? socket.destroySoon() : socket.destroy(),

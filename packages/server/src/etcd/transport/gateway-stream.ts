@@ -100,7 +100,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     // watch's position in the history.
     this.#sender = new JsonSender(outgoing, this.#isDuplex ? undefined : options.unreadMs);
     this.#sender.onDrain(() => {
-      // Requests go first, because the handler may fill the queue again.
+      // Deliver buffered requests first, because the handler's drain listener may fill the send queue again.
       if (this.#awaitsDrain) {
         this.#awaitsDrain = false;
         this.#run(() => this.#proceed());
@@ -242,7 +242,7 @@ export class GatewayStream implements Duplex<unknown, unknown> {
     this.#charge(isNew);
   }
 
-  /** Charges the input that a duplex stream keeps. With `isNew`, a message that has begun gets a new deadline. */
+  /** Reserves memory for a duplex stream's buffered input. With `isNew`, restarts the deadline for a partly received message. */
   #charge(isNew: boolean): void {
     const { claim } = this.call;
     if (claim === undefined || !this.#isDuplex || this.#isDone) return;
@@ -362,14 +362,14 @@ export class GatewayStream implements Duplex<unknown, unknown> {
   }
 }
 
-/** Bytes that a waiting message takes besides its characters, each of which may take two. */
+/** Overhead of a buffered message, in bytes. Each character takes up to two more. */
 const TEXT_BYTES = 40;
 
 const BEFORE = text('{"result":');
 const AFTER = text('}\n');
 const CHUNK_END = text('\r\n');
 const LAST_CHUNK = text('0\r\n\r\n');
-/** Number of parts in the line of a message without large values: BEFORE, the message and AFTER. */
+/** Number of parts in the line of a message without large values: RESULT_PREFIX, the message and RESULT_SUFFIX. */
 const PLAIN_LINE_PARTS = 3;
 
 function lengthOf(parts: readonly JsonPart[]): number {

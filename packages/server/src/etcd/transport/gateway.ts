@@ -214,7 +214,7 @@ export class Gateway {
         reply.fail(tooLarge(declaredBytes, this.#options.messageBytesMax));
         return;
       }
-      // The line for a turn holds the body, even if the client leaves.
+      // Keep the memory reserved: the queue of throttled requests references the body even if the client disconnects.
       const unpin = call.claim?.pin();
       const serve = (): void => {
         try {
@@ -345,7 +345,7 @@ class HttpReply<Response> implements Reply<Response>, TrafficFacts {
     return this.#call.requestBytes;
   }
 
-  /** Runs the handler, or its next step. The request stays charged until the handler has settled, even if the client leaves. */
+  /** Runs the handler, or its next step. The request's memory stays reserved until the handler finishes, even if the client disconnects. */
   run(step: () => void): void {
     this.#unpin = this.#call.claim?.pin();
     try {
@@ -419,11 +419,11 @@ class HttpReply<Response> implements Reply<Response>, TrafficFacts {
     this.cutShort(failure);
   }
 
-  /** Answers in the place of a handler that may still be at work. */
+  /** Sends an error response while the handler may still be running. */
   cutShort(failure: RpcFailure): void {
     if (this.#isOver) return;
     this.#ends(failure.code, 0);
-    // A list has sent its status already, so only a broken connection can tell the client that the response is incomplete.
+    // A streamed response has sent its status already, so only a broken connection can tell the client that the response is incomplete.
     if (this.#outgoing.headersSent) this.#outgoing.destroy();
     else answerFailure(this.#outgoing, failure, this.#options.isLast());
     this.#call.over();
@@ -432,7 +432,7 @@ class HttpReply<Response> implements Reply<Response>, TrafficFacts {
   whenCapacity(then: () => void): void {
     const { claim } = this.#call;
     if (!this.#isOver && claim?.hasRoom !== false) return then();
-    // The budget forgets a call that ends while it waits for room, so that wait needs no pin.
+    // No need to pin the reservation here: the memory budget drops the callback if the call ends during the wait.
     this.#unpin?.();
     if (!this.#isOver) claim?.whenRoom(() => this.run(() => this.whenCapacity(then)));
   }

@@ -92,7 +92,7 @@ function withTicket(serve: Serve): (call: UnaryCall, bytes: Uint8Array) => void 
 const UNARY_MALFORMED = 'grpc: error unmarshalling request';
 const STREAM_MALFORMED = 'grpc: failed to unmarshal the received message';
 
-/** Only the metrics see this failure, because the budget has answered the call. */
+/** Only the metrics see this failure, because the memory budget has already failed the call. */
 const NO_ROOM: RpcFailure = { code: GrpcStatus.resourceExhausted, refusal: 'NoRoom', message: 'no room' };
 
 /** Decodes a message. If it is malformed or has too many parts, calls `refuse` and returns undefined. */
@@ -207,7 +207,7 @@ class GrpcReply<Response> implements Reply<Response>, DirectCall, TrafficFacts {
   readonly requestBytes: number;
   readonly ticket: SentTicket | undefined;
   phases: TrafficFacts['phases'] = undefined;
-  /** Called when the handler has settled. Until then the request stays charged, even if its client has left. */
+  /** Called when the handler finishes. Until then the request's memory stays reserved, even if its client has disconnected. */
   readonly unpin: (() => void) | undefined;
   readonly #call: UnaryCall;
   readonly #codec: Codec<Response>;

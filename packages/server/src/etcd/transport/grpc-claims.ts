@@ -1,4 +1,4 @@
-/** Charges the calls and buffers of one HTTP/2 connection to the budget. */
+/** Reserves memory in the budget for the calls and buffers of one HTTP/2 connection. */
 import type { Socket } from 'node:net';
 import type { Accountant, ClaimedHead } from '@quorate/grpc';
 import { REFUSAL_TRAILER, type RefusalCode } from '@quorate/proto/refusals';
@@ -9,7 +9,7 @@ import { isForOperators, seatOf } from '../../listen/claims.js';
 import { Peer } from '../../listen/peer.js';
 
 const HEALTH_CHECK = '/grpc.health.v1.Health/Check';
-/** Milliseconds for which the same credentials on a connection are not identified again. */
+/** Milliseconds for which a connection caches the caller identified by its credentials. */
 const KNOWN_MS = 1_000;
 
 export class GrpcClaims implements Accountant {
@@ -17,7 +17,7 @@ export class GrpcClaims implements Accountant {
   readonly #seat: Seat | undefined;
   readonly #host: string;
   readonly #certificateName: string | undefined;
-  /** The terms of the last call, and the credentials that led to them. */
+  /** The last call's reservation parameters (caller and limits), cached for the credentials below. */
   #terms: ClaimTerms;
   #authorization: string | undefined;
   #knownUntilMs = 0;
@@ -50,7 +50,7 @@ export class GrpcClaims implements Accountant {
     return BudgetClaim.open(this.#terms, bytes, claimant);
   }
 
-  /** Remembers the caller for the connection's buffers, but not its credentials. */
+  /** Reserves memory without caching the credentials, which are too large. Keeps only the caller, for the connection's buffers. */
   #claimOnce(terms: ClaimTerms, bytes: number, claimant: BudgetClaimant): BudgetClaim | string {
     this.#terms = { ...terms, identify: undefined };
     this.#knownUntilMs = 0;

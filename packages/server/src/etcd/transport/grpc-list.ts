@@ -112,7 +112,7 @@ export class GrpcList {
   readonly #write = (): boolean => {
     if (this.#hasEnded()) return false;
     if (this.#call.isFull) {
-      // A list that waits keeps only what gRPC has queued, and so has charged to the caller.
+      // Drop the buffer while waiting, so that this response holds only what gRPC has queued and counted in the caller's memory budget.
       this.#flush();
       this.#part = NO_PART;
       this.#call.onDrain(() => slicedWork.add(this.#write, this.#call.peer));

@@ -14,7 +14,7 @@ import { type List, REFERENCED_BYTES_MIN } from '../common/service.js';
 import { responseOp } from '../common/translate.js';
 import { KVS, PREV_KVS } from './key-value-writer.js';
 
-/** Either fields that are already encoded, or a walk whose results will take `length` bytes in the field with the given tag. */
+/** Either fields that are already encoded, or a range iterator whose results will take `length` bytes in the field with the given tag. */
 export type Piece = Uint8Array | { readonly walk: RangeWalk; readonly tag: number; readonly length: number };
 
 /** Tags of TxnResponse.responses and of the fields of ResponseOp. */
@@ -22,7 +22,10 @@ const RESPONSES = 0x1a;
 const NESTED_TAGS = { range: 0x0a, delete: 0x1a, txn: 0x22 } as const;
 type Nested = Extract<Response, { readonly kind: keyof typeof NESTED_TAGS }>;
 
-/** Splits the response into pieces, in sending order. All walks must be done, and `resultBytes` must hold the size of their results. */
+/**
+ * Splits the response into pieces, in sending order. All range iterators must be done, and `resultBytes` must hold the size of their
+ * results.
+ */
 export function piecesOf(list: List, resultBytes: ReadonlyMap<RangeWalk, number>): Piece[] {
   const { walks } = list;
   const split = (response: Response, header: MessageInit<ResponseHeader>): Piece[] => {

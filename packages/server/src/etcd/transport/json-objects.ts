@@ -33,12 +33,12 @@ export class JsonObjects {
     return this.#depth === 0;
   }
 
-  /** Bytes of the object that has begun. */
+  /** Buffered bytes of the incomplete object. */
   get heldBytes(): number {
     return this.#gathered.length;
   }
 
-  /** Forgets the object that has begun. */
+  /** Discards the incomplete object. */
   clear(): void {
     this.#gathered.take();
   }
@@ -67,8 +67,8 @@ export class JsonObjects {
   }
 
   /**
-   * Reads on in a string up to its next quote or the chunk's end, and returns the index of the last byte read. A native search keeps
-   * megabytes of base64 from holding up other clients.
+   * Scans a string up to its next quote or the chunk's end, and returns the index of the last byte read. A native search keeps megabytes of
+   * base64 from holding up other clients.
    */
   #skipText(chunk: Uint8Array, from: number): number {
     if (this.#isEscaped) {

@@ -9,7 +9,7 @@ import type { JsonPart } from '@quorate/proto';
 import type { BudgetClaim } from '../../budget/claim.js';
 import { chargeUnread, claimOf } from '../../listen/claims.js';
 
-/** Most bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
+/** Max bytes of a part in one write, so that a slow reader shows progress. Must be a multiple of three, so that the encoded chunks can be concatenated without padding. */
 const SLICE_BYTES = 49_152;
 
 export class JsonSender {
@@ -76,7 +76,7 @@ export class JsonSender {
 
   #moved(): void {
     this.#movedAtMs = performance.now();
-    // The budget takes a backlog that has not grown for progress.
+    // Report the backlog before writing more: the memory budget counts a backlog that has not grown as progress.
     chargeUnread(this.#outgoing, this.#queuedBytes);
     this.#write();
     if (!this.#isEnding && !this.isFull) this.#drained();

@@ -9,7 +9,7 @@ interface Converted {
   readonly items: readonly JsonPart[];
 }
 
-/** Several streams may send the same slices. */
+/** Cache of converted slices, because several streams may send the same ones. */
 const CONVERTED = new WeakMap<EncodedSlice, Converted>();
 const COMMA: JsonPart = { bytes: Buffer.from(','), isBase64: false };
 const CLOSING: JsonPart = { bytes: Buffer.from(']}'), isBase64: false };

@@ -1,6 +1,6 @@
 /**
- * Serves keys, leases and watches over gRPC to processes that count as the member's owner. These callers have every permission, and the
- * limits of an embedded member instead of etcd's. The code that accepts the sockets must therefore keep everyone else out.
+ * Serves keys, leases and watches over gRPC to trusted local processes. These callers have every permission, and the limits of an embedded
+ * member instead of etcd's. The code that accepts the sockets must therefore keep everyone else out.
  */
 import type { Socket } from 'node:net';
 import { onAbort } from '@quorate/api';
@@ -22,8 +22,8 @@ import { grpcServer } from './grpc-binding.js';
 const REQUEST_BYTES_MAX = 2 * COMMAND_BYTES_MAX;
 
 /**
- * Milliseconds between the progress notifications of an idle watch. After a takeover, a watch resumes at the last revision that it was
- * told. With etcd's ten minutes, a busy store would have compacted that revision.
+ * Milliseconds between the progress notifications of an idle watch. After a failover, a watch resumes at the last revision reported to it.
+ * With etcd's ten minutes, a busy store would have compacted that revision.
  */
 const PROGRESS_INTERVAL_MS = 1_000;
 
@@ -55,7 +55,7 @@ export class OwnerEndpoint {
     this.#server = grpcServer(served, counts, {
       messageBytesMax: REQUEST_BYTES_MAX,
       txnOperationsMax: limits.txnOperationsMax,
-      // The owner may cancel any number of calls without losing its connection.
+      // A trusted caller may cancel any number of calls without losing its connection.
       cancelBurst: Number.MAX_SAFE_INTEGER,
       onHandlerError: onFault,
     });

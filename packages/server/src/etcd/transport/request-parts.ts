@@ -1,4 +1,4 @@
-/** Limits what a request may decode into, whichever transport brings it. The limits apply before the caller is identified. */
+/** Limits the number of messages and fields in a decoded request, for both transports. The limits apply before authentication. */
 import { type Codec, type DecodeLimits, GRPC_CODES, type TooManyPartsError, TxnRequest } from '@quorate/proto';
 import { etcdFailure } from '../common/errors.js';
 import type { RpcFailure } from '../common/service.js';
@@ -6,13 +6,13 @@ import type { RpcFailure } from '../common/service.js';
 /** The limits of every request but a transaction. JSON may nest 10,000 deep, as in etcd. */
 export const PLAIN_LIMITS: DecodeLimits = { messagesMax: 20_000, fieldsMax: 20_000 };
 
-/** Comparisons and operations that a transaction may always have, at all its levels together. */
+/** Lower bound of the limit on a transaction's comparisons and operations, including nested ones. */
 const TOTAL_MIN = 16_384;
 /** Lists in a transaction: its comparisons and two branches. */
 const LISTS = 3;
-/** An operation is a RequestOp around its request. */
+/** Each operation decodes into two messages: a RequestOp and the request inside it. */
 const MESSAGES_PER_OPERATION = 2;
-/** A range with every field set counts this often. */
+/** Fields of the largest operation: a range with every field set. */
 const FIELDS_PER_OPERATION = 18;
 
 /** Estimated heap bytes of one decoded list item, such as an operation. */
@@ -29,7 +29,7 @@ export class RequestParts {
   constructor(request: Codec<unknown>, txnOperationsMax: number) {
     this.#isTxn = request.name === TxnRequest.name;
     this.#operationsMax = txnOperationsMax;
-    // Full lists leave room for some nesting, which `once` adds.
+    // Allow one more list's worth of operations, for the nested transactions that the client's `once` option adds.
     this.#totalMax = Math.max(TOTAL_MIN, (LISTS + 1) * txnOperationsMax);
     this.limits = this.#isTxn
       ? { messagesMax: MESSAGES_PER_OPERATION * this.#totalMax + 1, fieldsMax: FIELDS_PER_OPERATION * this.#totalMax }

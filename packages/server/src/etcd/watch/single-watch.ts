@@ -1,7 +1,7 @@
 /**
  * A single watch on a stream: receives events from the member's watch hub and sends them as etcd WatchResponses.
  *
- * While catching up, a watch batches events as etcd does: up to GATHERED_REVISIONS_MAX revisions per response.
+ * While catching up, a watch batches events as etcd does: up to BUFFERED_REVISIONS_MAX revisions per response.
  *
  * One write may notify thousands of watches, and CPU cache misses are the main cost of doing so. To touch less memory, the watch receives
  * events through its own methods instead of closures, and allocates nothing for events that it sends immediately.
@@ -31,7 +31,10 @@ const GATHERED_REVISIONS_MAX = 1000;
  * gRPC clients refuse messages above 4 MiB by default.
  */
 const GATHERED_BYTES_MAX = 3.5 * 1024 * 1024;
-/** Maximum number of events that all watches of the process gather, since no budget counts them. Further events are sent at once. */
+/**
+ * Maximum number of events that all watches of the process may buffer, since the memory budget does not count them. Further events are sent
+ * at once.
+ */
 const GATHERED_EVENTS_MAX = 20_000;
 let gatheredEvents = 0;
 
@@ -76,7 +79,10 @@ interface Delivery {
 
 const IDENTITIES = new WeakMap<AuthState, symbol>();
 
-/** A quiet watch must not keep an old copy of all users and roles. Their revision would not do, because turning users on leaves it as it is. */
+/**
+ * Returns a symbol that identifies this auth state, so that an idle watch need not retain an old copy of all users and roles. The auth
+ * revision cannot serve, because enabling authentication does not change it.
+ */
 function identityOf(auth: AuthState): symbol {
   const known = IDENTITIES.get(auth);
   if (known !== undefined) return known;
@@ -100,7 +106,7 @@ export class SingleWatch implements WatchSink {
   readonly #detail: Detail;
   readonly #mayFragment: boolean;
   readonly #range: KeyRange;
-  /** Stands for the users and roles as they were at this watch's last permission check. */
+  /** Identifies the auth state at this watch's last permission check. */
   #judgedBy: symbol;
 
   constructor(
@@ -207,8 +213,8 @@ export class SingleWatch implements WatchSink {
   }
 
   /**
-   * Ends the watch if its client must log in again. If that waited for the next message, a compaction could come first, and the client could
-   * not resume. A lost permission does wait, because it may be granted again by then.
+   * Ends the watch now if its client must log in again. By the next message, a compaction could prevent the client from resuming. A revoked
+   * permission is left until that message, because it may be granted again.
    */
   endIfOutdated(): void {
     if (identityOf(this.#etcd.door.rights().auth) === this.#judgedBy) return;

@@ -34,8 +34,8 @@ const TOO_MANY = 'etcdserver: too many requests';
 const ENDED_IDS_MAX = 10_000;
 const ENDED_ID_BYTES = 64;
 /**
- * Maximum number of paused watches to resume per event loop turn. Resuming all of them at once would waste work, because a single watch can
- * fill the send buffer again.
+ * Maximum number of paused watches to resume per event loop iteration. Resuming all of them at once would waste work, because a single
+ * watch can fill the send buffer again.
  */
 const RESUMED_MAX = 64;
 
@@ -45,11 +45,11 @@ export class WatchStream implements WatchOwner {
   readonly fail: (failure: RpcFailure) => void;
   readonly #call: CallContext | undefined;
   readonly #watches = new Map<number, SingleWatch>();
-  /** The claim of each watch, by its id. */
+  /** The memory reservation of each watch, by watch id. */
   readonly #claims = new Map<number, BudgetClaim>();
   /** Ids of watches that were ended by compaction. As in etcd, an id stays reserved until the client cancels that watch. */
   readonly #ended = new Set<number>();
-  /** The claim for `#ended`. Without room, all those ids are released. */
+  /** The memory reservation for `#compactedIds`. If the budget is exhausted, all those ids are released. */
   #endedClaim: BudgetClaim | undefined;
   #nextId = 0;
   /** Watches that are waiting for space in the stream's send buffer, in the order in which they will resume. */
@@ -108,7 +108,7 @@ export class WatchStream implements WatchOwner {
     const startRevision = safeInteger(request.startRevision);
     const denial = this.etcd.refusalOf?.({ kind: 'watch', key, rangeEnd }, this.#call);
     const refusal = denial ? reasonOf(denial) : this.#refusal(key, rangeEnd, startRevision, watchId);
-    // The watches of one range share a group, which keeps the strings of the first even after that watch has gone.
+    // Count the keys twice: watches of one range share a group, which retains the first watch's strings even after that watch ends.
     const id = refusal ?? this.#admit(watchId, 2 * (key.length + (rangeEnd?.length ?? 0)));
     if (typeof id === 'string') {
       const response = { watchId: NO_WATCH, created: true, canceled: true, cancelReason: id };
@@ -152,7 +152,7 @@ export class WatchStream implements WatchOwner {
     return this.etcd.door.canWatch ? undefined : TOO_MANY;
   }
 
-  /** Claims the memory of a new watch. Returns its id, or the reason why there is no room. */
+  /** Reserves memory for a new watch. Returns the watch's id, or the reason for the refusal. */
   #admit(wantedId: number, keyBytes: number): number | string {
     let id = wantedId;
     const claim = this.#call?.claim?.part(COSTS.watch + keyBytes, { evict: (reason) => this.#evict(id, reason) });
@@ -185,7 +185,7 @@ export class WatchStream implements WatchOwner {
     this.#reportNoRoom(reason, { watchId: id });
   }
 
-  /** Most clients give a cancelled watch up, but open a stream again after UNAVAILABLE. So the stream ends, unless it has other watches. */
+  /** Most clients abandon a cancelled watch, but reopen a stream after UNAVAILABLE. So the stream ends, unless it has other watches. */
   #reportNoRoom(message: string, response: Partial<WatchResponse>): void {
     const refusal = 'NoRoom';
     if (this.#claims.size === 0) this.fail({ code: GRPC_CODES.UNAVAILABLE, refusal, message });
@@ -244,7 +244,7 @@ export class WatchStream implements WatchOwner {
   mayOverfill(): boolean {
     const hasDrained = this.#hasDrained;
     this.#hasDrained = false;
-    // The budget wakes all streams that wait for room, so the first ones may have used it up.
+    // The memory budget wakes all waiting streams at once, so earlier ones may have used up the free space.
     return hasDrained && this.#call?.claim?.hasRoom !== false;
   }
 
@@ -269,7 +269,7 @@ export class WatchStream implements WatchOwner {
     }
   }
 
-  /** Answers a progress request, but only if every watch on the stream has started and caught up [E23]. */
+  /** Responds to a progress request, but only if every watch on the stream has started and caught up [E23]. */
   #tellStreamProgress(): void {
     const watches = [...this.#watches.values()].filter((watch) => watch.judge());
     if (watches.length === 0 || !watches.every(({ hasSeenAll }) => hasSeenAll)) return;
@@ -303,7 +303,7 @@ export class WatchStream implements WatchOwner {
     if (isWanted) this.#scheduleProgress();
   }
 
-  /** Sends the progress to each watch that asked for it, and whose client would resume from below `revision`. */
+  /** Sends a progress notification to each watch that asked for it, and whose client would resume from below `revision`. */
   keepResumable(revision: number = oldestSafeRevision(this.etcd.door.store())): void {
     for (const watch of this.#watches.values()) {
       const isDue = watch.wantsProgress && watch.sentRevision < revision && watch.hasSeenAll;

@@ -1,4 +1,4 @@
-/** The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, and meet its refusals. */
+/** The calls of the pages Overview, Members and Watchers. Changes take the same path as those of `quorate member`, with the same checks. */
 import type { Cluster } from '@quorate/replica';
 import type { ClusterCalls } from '@quorate/ui/protocol/cluster';
 import type { Nothing } from '@quorate/ui/protocol/common';

@@ -1,4 +1,4 @@
-/** Puts the members' events into words. */
+/** Formats the members' events as messages for the web page. */
 import type { Kept } from '@quorate/replica/serving';
 import type { ClusterEvent } from '@quorate/ui/protocol/cluster';
 import type { MemberEvent, Round } from './rounds.js';

@@ -1,4 +1,4 @@
-/** Judges the cluster's health from one round of reports, and names a remedy for each problem. */
+/** Assesses the cluster's health from one round of reports, and names a remedy for each problem. */
 import type { Health, MemberView, Overview, Problem } from '@quorate/ui/protocol/cluster';
 import { memberIdText } from '../../common/member-id.js';
 import {
@@ -14,11 +14,11 @@ import {
 import { advisories, dataProblems } from './operations.js';
 import type { Round } from './rounds.js';
 
-/** Number of entries from which a member's lag is a problem. */
+/** A member that lags by at least this many log entries causes a warning. */
 const LAG_WARNING = 10_000;
-/** The share of the quota from which live data is a problem. History does not count, because the leader compacts it. */
+/** Fraction of the quota at which live data causes a warning. History does not count, because the leader compacts it. */
 const QUOTA_WARNING = 0.8;
-/** Milliseconds without a leader after which an election is more than routine. */
+/** Milliseconds without a leader after which the cluster is reported as unhealthy. */
 const LEADERLESS_WARNING_MS = 10_000;
 const LIST = new Intl.ListFormat('en-GB');
 
@@ -57,7 +57,7 @@ export function judge(
   ];
   const problems = [...refusals, ...warnings, ...advisories(round)];
   const leader = members.find(({ role }) => role === 'leader');
-  // A leader without a quorum steps down, so another member that answers as the leader reaches voters that this member does not.
+  // A leader without a quorum steps down, so another member that reports being the leader reaches voters that this member does not.
   const isLedElsewhere = leader?.contact === 'answering' && leader.id !== memberIdText(round.status.id);
   if (counts.reachable < counts.quorum && !isLedElsewhere)
     return verdict('bad', 'no-quorum', [lostQuorum(round), ...problems]);

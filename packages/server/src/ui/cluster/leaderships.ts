@@ -4,7 +4,7 @@ import { memberIdText } from '../../common/member-id.js';
 import type { Round } from './rounds.js';
 
 /**
- * Returns the leader of the highest term that any member knows. A follower's word counts, because the leader may be of an older release,
+ * Returns the leader of the highest term that any member knows. A follower's report counts, because the leader may be of an older release,
  * or only out of this member's reach. A learner's does not: it never starts an election, so it goes on naming a dead leader.
  */
 export function leaderOf({ members }: Round): number | undefined {

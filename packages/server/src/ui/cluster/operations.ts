@@ -10,10 +10,10 @@ import { fileProblems, MEMBER_DIFFERS_PAGE } from '../../common/problems.js';
 import type { Round } from './rounds.js';
 
 const SLOW_REQUESTS_MAX = 100;
-/** Number of slow requests within SLOW_PERIOD_MS from which the overview mentions them. */
+/** The overview warns at this many slow requests within SLOW_PERIOD_MS. */
 const SLOW_WARNING = 10;
 const SLOW_PERIOD_MS = 60_000;
-/** A daily rehearsal may fail once before the overview mentions it. */
+/** Two days, so that a daily `quorate backup verify` may fail once before the overview warns. */
 const UNVERIFIED_WARNING_MS = 48 * 3_600_000;
 
 const PHASES: readonly Phase[] = ['wait', 'disk', 'replication', 'apply', 'response'];
@@ -55,7 +55,7 @@ export function checkViewOf({ result, revision, dateMs, equalDateMs, members }: 
 
 /** The latest slow requests of all members, the newest first. */
 export function slowRequestsOf({ members }: Round): readonly SlowRequestView[] {
-  // Requests of one connection can end in the same turn, and take equally long.
+  // Add a counter to make the ids unique: requests of one connection can end together with the same duration.
   const counts = new Map<string, number>();
   const numbered = (view: SlowRequestView): SlowRequestView => {
     const count = (counts.get(view.id) ?? 0) + 1;
@@ -120,7 +120,7 @@ export function dataProblems({ status, members }: Round): readonly Problem[] {
   return problems;
 }
 
-/** The findings about the past. They are worth a look, but the cluster may be healthy now. */
+/** Returns warnings about past events, which do not affect the cluster's current health. */
 export function advisories({ status, members }: Round, dateMs: number = Date.now()): readonly Problem[] {
   const problems: Problem[] = [];
   if (status.check?.result === 'not-checked' && status.members.length > 1) {

@@ -67,7 +67,7 @@ function lastSeenAgoMs({ info, contact, reportAgoMs }: Asked, { events, status, 
   return agoMs === undefined ? undefined : Math.round(agoMs);
 }
 
-/** A report from an earlier round would show the writes since then as lag, so the leader's knowledge replaces it. */
+/** Returns a member's lag in log entries. A stale report would count newer writes as lag, so the leader's match index is used instead. */
 function memberLag(
   { info, report, isCurrent }: Asked,
   { members }: Round,
@@ -81,7 +81,7 @@ function memberLag(
   }
   const leader = members.find((other) => other.info.id === leaderId)?.report?.status;
   const stored = leader?.matchIndex[info.id];
-  // A new leader assumes 0 of a member that it has not heard from.
+  // A new leader has match index 0 for a member that it has not heard from.
   return leader === undefined || !stored ? undefined : lagOf(stored, [leader]);
 }
 

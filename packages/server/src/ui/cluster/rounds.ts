@@ -1,7 +1,7 @@
 /**
- * Asks every member for its report once a second, for as long as any page listens. All pages share these rounds.
+ * Polls every member for its report once a second, for as long as any page listens. All pages share these rounds.
  *
- * A round ends when the reports have arrived, or after WAIT_MS. It waits only for members that answered the round before, so a member
+ * A round ends when the reports have arrived, or after WAIT_MS. It waits only for members that responded in the previous round, so a member
  * that hangs delays a single round.
  */
 import type { MemberInfo, MemberStatus } from '@quorate/replica';
@@ -11,9 +11,12 @@ import type { Contact } from '@quorate/ui/protocol/cluster';
 
 export const ROUND_MS = 1000;
 const WAIT_MS = 200;
-/** Number of rounds without a response after which a member counts as silent. Rounds, unlike seconds, stand still while this member does. */
+/**
+ * Number of rounds without a response after which a member counts as silent. Counting rounds instead of seconds avoids false alarms when
+ * this member itself is paused.
+ */
 export const SILENT_ROUNDS = 3;
-/** Number of rounds after which an open question is repeated, because a connection that breaks loses its frames. */
+/** Number of rounds after which a pending report request is resent, because a connection that breaks loses its frames. */
 const REPEAT_ROUNDS = 2;
 const EVENTS_MAX = 200;
 
@@ -21,11 +24,11 @@ export interface Asked {
   readonly info: MemberInfo;
   readonly contact: Contact;
   readonly version: number | undefined;
-  /** Set while the member is answering. */
+  /** The latest report. Undefined unless the member is responding. */
   readonly report: MemberReport | undefined;
   /** Milliseconds since the latest report arrived, if one has. */
   readonly reportAgoMs: number | undefined;
-  /** Whether the report answers this round, so that its indexes can be compared with those of the others. */
+  /** Whether the report is from this round, so that its indexes can be compared with those of the others. */
   readonly isCurrent: boolean;
 }
 
@@ -55,7 +58,7 @@ export type ReportSource = Pick<Reports, 'status' | 'own' | 'ask' | 'onReport' |
 interface PeerReports {
   report: MemberReport | undefined;
   reportMs: number | undefined;
-  /** The latest of the member's events that has been collected. */
+  /** The id of the member's process run, and the number of the last event collected from that run. */
   run: number;
   eventNumber: number;
   /** Number of rounds begun since the member's latest report or connection. */
@@ -82,7 +85,7 @@ export class Rounds {
     this.#reports = reports;
   }
 
-  /** Returns the rounds of one member, whichever handler or user asks. */
+  /** Returns the member's single poller, which all handlers and users share. */
   static of(reports: ReportSource): Rounds {
     const rounds = ALL_ROUNDS.get(reports) ?? new Rounds(reports);
     ALL_ROUNDS.set(reports, rounds);
@@ -97,7 +100,7 @@ export class Rounds {
     if (isFirst) {
       if (sinceMs > 2 * ROUND_MS) this.#forgetReports();
       this.#stopReports = this.#reports.onReport((from, report) => this.#received(from, report));
-      // A page that connects again and again must not cause more rounds than one that stays.
+      // Keep the polling interval, so that a page that keeps reconnecting causes no extra rounds.
       this.#next = setTimeout(() => this.#begin(), Math.max(0, ROUND_MS - sinceMs));
     }
     if (this.#latest !== undefined) listener.round(this.#latest);
@@ -124,7 +127,7 @@ export class Rounds {
     const { id: self, members } = this.#reports.status();
     for (const id of this.#peers.keys())
       if (id !== self && !members.some((one) => one.id === id)) this.#peers.delete(id);
-    // The overview needs the slow requests too, to say that there are many.
+    // Always request the slow requests, because the overview warns if there are many.
     const requestTo = ({ run, eventNumber }: PeerReports): ReportRequest => ({
       run,
       eventNumber,

@@ -37,7 +37,7 @@ export async function follow(
   signal.addEventListener('abort', () => wake?.(), { once: true });
   try {
     for (let position = 0; !signal.aborted; ) {
-      // The page connects again, and then gets the reports of the repaired member.
+      // A repair has replaced the member's report source. End the stream, so that the page reconnects to the new one.
       if (door.reports !== reports) throw new CallError(503, 'stopped', 'this member has been repaired');
       const round = unsent;
       unsent = undefined;

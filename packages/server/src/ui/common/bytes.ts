@@ -3,7 +3,7 @@ import { isUtf8 } from 'node:buffer';
 import type { Key } from '@quorate/store';
 import type { JsonBytes } from '@quorate/ui/protocol/common';
 
-/** Longer bytes are converted only while the result is encoded, so that its limit applies before they fill the heap. */
+/** Longer byte strings are converted lazily during encoding, so that the response size limit applies before they fill the heap. */
 const AT_ONCE_BYTES_MAX = 1024;
 
 export function jsonBytes(given: Uint8Array): JsonBytes {

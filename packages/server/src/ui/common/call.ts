@@ -1,7 +1,7 @@
 /**
- * The definition of a call of the web page. Each area exports a PageCallTable of calls that read(), write() and stream() have made.
+ * Defines the API calls of the web page. Each area exports a PageCallTable of calls that read(), write() and stream() have made.
  *
- * A call reaches the member only through its context, which has the visitor's permissions. Only the context of a write() can change
+ * A call reaches the member only through its context, which has the caller's permissions. Only the context of a write() can change
  * anything, and each such change gets a line in the audit log.
  */
 import type { Store } from '@quorate/api';
@@ -11,38 +11,39 @@ import type { Demand } from '@quorate/store';
 import { checks } from './arguments.js';
 
 export interface BareContext {
-  /** Aborted when the call is over: answered, abandoned by the visitor, timed out, or no longer permitted. */
+  /** Aborted when the call completes, is abandoned by the caller, times out or loses its permission. */
   readonly signal: AbortSignal;
 }
 
 export interface PageCallContext extends BareContext {
   /**
-   * The visitor's door. Unlike a plain UserDoor, it also judges watches and leases. Call store() again after each `await`, because
-   * permissions may change. rights() has all users and their password hashes, so call demand() before you reveal a part of it.
+   * The member's API with the caller's permissions. Unlike a plain UserDoor, it also authorizes watches and leases. Call store() again
+   * after each `await`, because permissions may change. rights() has all users and their password hashes, so call requirePermission()
+   * before you reveal a part of it.
    */
   readonly door: UserDoor;
-  /** The recipes' API over `door`. It is closed when the call is over. */
+  /** The high-level API (locks, queues and other recipes) on top of `door`. It is closed when the call ends. */
   readonly store: Store;
   readonly cluster: Cluster;
-  /** Undefined while authentication is disabled, and for a visitor who acts as the member's owner. */
+  /** The caller's user name. Undefined while authentication is disabled, and for a caller to whom the application grants full access. */
   readonly user: string | undefined;
-  /** Whether the page refuses this visitor's writes. */
+  /** Whether the page refuses this caller's writes. */
   readonly isReadOnly: boolean;
-  /** Throws unless the visitor has the permission. */
+  /** Throws unless the caller has the permission. */
   readonly demand: (demand: Demand) => void;
   /** Hashes a new password. Rejects if the password is too short. */
   readonly hashPassword: (password: string) => Promise<string>;
 }
 
 export interface CallSettings {
-  /** The least that the visitor must be. Default: `user`. */
+  /** Minimum role for this call. Default: `user`. */
   readonly needs?: 'nobody' | 'user' | 'root';
   /**
    * Default: `data`, for which the member first catches up with its leader, so that door.store() is current. A `status` call also runs
-   * without a leader. Its door refuses keys while the member serves no clients.
+   * without a leader. It cannot access keys while the member serves no clients.
    */
   readonly purpose?: 'data' | 'status';
-  /** Marks a call that works for many turns, such as a search. Such calls wait for each other. */
+  /** Marks a long-running call, such as a search. Such calls run one at a time. */
   readonly isSlow?: boolean;
   /**
    * Marks a call whose memory and work depend on what users have stored. One such read and one such write run at a time, beside one slow
@@ -51,9 +52,7 @@ export interface CallSettings {
   readonly usesRecords?: boolean;
 }
 
-/**
- * Sends one message of a stream, and resolves when there is room for the next. Never rejects: after the stream's end, it does nothing.
- */
+/** Sends one message of a stream, and resolves when the next may be sent. Never rejects: after the stream's end, it does nothing. */
 export type SendMessage<Message> = (message: Message) => Promise<void>;
 
 export interface PageCall<Response = unknown, Message = unknown, Context = PageCallContext> extends CallSettings {

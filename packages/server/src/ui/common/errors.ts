@@ -5,7 +5,7 @@ import type { ErrorBody } from '@quorate/ui/protocol/common';
 
 type Extras = Pick<ErrorBody['error'], 'outcome' | 'details' | 'retryAfterMs'>;
 
-/** A call may throw this error or a StoreError. Any other error is a bug, which the server logs and the visitor does not see. */
+/** A call may throw this error or a StoreError. Any other error is a bug, which the server logs and the caller does not see. */
 export class CallError extends Error {
   readonly status: number;
   readonly code: string;
@@ -48,7 +48,7 @@ const STATUSES: Readonly<Record<ErrorKind, number>> = {
   'no-space': 507,
 };
 
-/** Returns undefined for a bug. */
+/** Converts an expected error to a CallError. Returns undefined for any other error, which is a bug. */
 export function callErrorOf(error: unknown): CallError | undefined {
   if (error instanceof CallError) return error;
   if (error instanceof PasswordsBusyError) return new CallError(503, 'busy', error.message, { retryAfterMs: 1000 });

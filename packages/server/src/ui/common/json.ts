@@ -1,7 +1,7 @@
 import { outlineOf } from '@quorate/api/common';
 import { invalid } from './errors.js';
 
-/** Counts the parts before it parses, because each `{}` of two bytes takes 60 bytes of the heap. */
+/** Parses JSON with at most `partsMax` arrays, objects and commas. Counts first, because each two-byte `{}` takes 60 bytes of heap. */
 export function parsedJson(what: string, text: string, partsMax: number, advice = ''): unknown {
   if (text.length > partsMax && outlineOf(text, '').parts > partsMax)
     throw invalid(`${what} has too many parts; allowed: ${partsMax} arrays, objects and commas`);

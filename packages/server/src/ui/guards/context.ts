@@ -1,4 +1,4 @@
-/** Builds the context of one call over its door. */
+/** Builds the context through which one call of the web page accesses the member. */
 import { onAbort, Store, systemClock } from '@quorate/api';
 import type { Cluster, ServedDoor } from '@quorate/replica';
 import { clusterThrough, MemberBackend } from '@quorate/replica/serving';
@@ -8,7 +8,7 @@ import type { PageCallContext } from '../common/call.js';
 import { invalid } from '../common/errors.js';
 import { type DoorRules, NO_WRITES, type PageDoor } from './page-door.js';
 
-/** A store over a door. The store ends with the signal. */
+/** A Store on top of a member's callback API. It closes when the signal is aborted. */
 export class DoorStore extends Store {
   readonly #backend: MemberBackend;
 
@@ -27,7 +27,7 @@ export class DoorStore extends Store {
 export interface ContextParts extends Pick<PageCallContext, 'signal' | 'user' | 'isReadOnly'> {
   readonly door: PageDoor;
   readonly rules: DoorRules;
-  /** The member's own interface. */
+  /** The member's cluster API, without permission checks. */
   readonly cluster: Cluster;
   readonly isOwner: boolean;
   readonly callers: Callers;
@@ -52,7 +52,7 @@ export function contextOf({ rules, cluster, isOwner, callers, ...plain }: Contex
   };
 }
 
-/** Refuses or records each change of the membership. */
+/** Wraps the cluster API: membership changes are refused for read-only calls, and otherwise written to the audit log. */
 function guarded(cluster: Cluster, { mayWrite, trail }: DoorRules): Cluster {
   return intercepted(cluster, CLUSTER_CHANGES, async (change, make) => {
     if (!mayWrite) throw NO_WRITES;

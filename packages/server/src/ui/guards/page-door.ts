@@ -1,6 +1,6 @@
 /**
- * The door of one call. It adds to a UserDoor all that etcd's services check themselves, so that a call of the page cannot forget it:
- * the gate, the permissions for watches and leases, and the audit log. It also enforces read-only mode.
+ * The member's API for one call of the web page. Extends UserDoor with all that etcd's services do themselves, so that no call can forget
+ * it: checking that the member serves clients, authorizing watches and leases, and audit logging. It also enforces read-only mode.
  */
 
 import { failure, type LongListener } from '@quorate/core';
@@ -37,7 +37,10 @@ export class PageDoor extends UserDoor {
     if (code !== undefined) throw storeError({ kind: 'error', code });
   }
 
-  /** Watchers and slow requests name keys and users of other members, so users that may be out of date do not decide who sees them. */
+  /**
+   * Denies `monitor` while the member serves no clients, because its users and roles may be stale. That permission reveals keys and user
+   * names from other members' watchers and slow requests.
+   */
   override stillMay(demand: Demand): boolean {
     return (demand.kind !== 'monitor' || this.#rules.isOpen()) && super.stillMay(demand);
   }

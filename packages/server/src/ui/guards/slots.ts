@@ -35,9 +35,9 @@ export class Slots {
   }
 }
 
-/** Lets calls run one after the other. Callers take turns, so a caller waits for at most one call of each other caller. */
+/** Runs calls one at a time, round-robin by caller, so a caller waits for at most one call of each other caller. */
 export class FairQueue {
-  /** The calls that wait, by caller. The caller whose turn is next comes first. */
+  /** Each caller's waiting calls, in the order in which the callers will be served. */
   readonly #lines = new Map<string, Set<() => Promise<void>>>();
   #isRunning = false;
 
@@ -66,7 +66,7 @@ export class FairQueue {
       if (begin !== undefined) {
         line.delete(begin);
         await begin();
-        // Other work of the member comes between two calls.
+        // Yield to the event loop between calls.
         await nextTurn();
       }
       this.#lines.delete(caller);

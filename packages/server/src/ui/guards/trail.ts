@@ -33,7 +33,7 @@ export class Trail {
     }
   }
 
-  /** Reserves room for the line of a command. Undefined means that the command must not run. */
+  /** Reserves audit log capacity for a command. Undefined means that the command must not run. */
   reserve({ operation }: Command): Release | Promise<Release | undefined> | undefined {
     return this.#lines.reserve(fieldsOf(described(operation)), 0);
   }
@@ -64,7 +64,7 @@ function described(operation: Command['operation'], response?: Response): object
   return { ...rest, ...update, ...names, key: bytesOf(key), rangeEnd: bytesOf(rangeEnd), permType: type };
 }
 
-/** With a response, only the branch that ran. */
+/** Describes a transaction's branches for the audit log. Given a response, includes only the branch that ran. */
 function branchesOf({ success, failure }: TxnOperation, response: Response | undefined): object {
   const ran = response?.kind === 'txn' ? response : undefined;
   const step = (operation: Operation, index: number): object => {

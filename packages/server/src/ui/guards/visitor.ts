@@ -1,8 +1,8 @@
 /**
- * The sender of a request, who is known by a token or a client certificate.
+ * The sender of a request, identified by a token or a client certificate.
  *
- * The page keeps its token in the tab's session storage. A cookie would also go to every other port of the host. HTTP Basic credentials
- * are ignored, because a browser sends them by itself, and they may be meant for a proxy.
+ * The page keeps its token in the tab's session storage. A cookie would also go to every other port of the host. HTTP Basic credentials are
+ * ignored, because a browser sends them by itself, and they may be meant for a proxy.
  */
 import type { IncomingMessage } from 'node:http';
 import { type Caller, type ServedDoor, UserDoor } from '@quorate/replica';
@@ -22,7 +22,7 @@ export class Visitor implements Requester {
   readonly address: string;
   readonly authorization: string | undefined;
   readonly certificateName: string | undefined;
-  /** Whether the application has let the visitor act as the member's owner. */
+  /** Whether the embedding application has granted this caller full access, without a login. */
   readonly isOwner: boolean;
   readonly #callers: Callers;
   readonly #wasAuthEnabled: boolean;
@@ -47,22 +47,25 @@ export class Visitor implements Requester {
     return typeof this.#caller === 'object' ? textOf(this.#caller.user) : undefined;
   }
 
-  /** Takes the identity that admit() has found, and returns the visitor's door. */
+  /** Stores the identity that admit() has found, and returns the member's API with this caller's permissions. */
   become(caller: Caller | undefined, door: ServedDoor): UserDoor {
     this.#caller = this.isOwner ? SYSTEM : caller;
     this.#door = new UserDoor(door, this.#caller);
     return this.#door;
   }
 
-  /** The error for a visitor without a valid login. */
+  /** The error for a caller without a valid login. */
   get refusal(): CallError {
     return this.authorization === undefined ? LOGIN_NEEDED : LOGIN_OVER;
   }
 
-  /** The error if the login has ended since become(). The check does not extend a token's life, so an open tab cannot keep it for ever. */
+  /**
+   * Returns an error if the login has ended since setIdentity(). The check does not extend a token's life, so an open tab cannot keep it
+   * for ever.
+   */
   loss(): CallError | undefined {
     const { isNeeded } = this.#callers;
-    // The host has allowed this request because users protected the store, and may decide otherwise now.
+    // The hosting server allowed this request while authentication was enabled, and might refuse it now.
     if (this.#wasAuthEnabled && !isNeeded) return AUTH_DISABLED;
     const token = typeof this.#caller === 'object' && isNeeded ? this.authorization : undefined;
     const isValid = this.#door?.stillMay(USER) === true && (token === undefined || this.#callers.isLive(token));

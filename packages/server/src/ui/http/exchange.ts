@@ -9,13 +9,13 @@ import { CallError, callErrorOf } from '../common/errors.js';
 import { parsedJson } from '../common/json.js';
 import { encodeResult } from './result.js';
 
-/** Interval at which a stream's visitor is judged again and gets a comment, which keeps proxies from closing the stream. */
+/** Interval at which a stream's caller is authorized again and is sent an SSE comment, which keeps proxies from closing the stream. */
 const HEARTBEAT_MS = 5_000;
-/** Longest time for which the visitor may leave a response unread, or go on sending a request that has been answered. */
+/** Maximum time for which a caller may leave a response unread, or keep sending a request after its response. */
 export const STALLED_MS = 30_000;
-/** Most bytes of a stream that may wait for the visitor. Only a call that does not wait for send() can reach this limit. */
+/** Maximum bytes buffered for a stream. Only a call that does not wait for send() can reach this limit. */
 const UNSENT_BYTES_MAX = 8 * 1024 * 1024;
-/** Most arrays, objects and commas of a body. The longest list of keys has a third of them. */
+/** Maximum number of arrays, objects and commas in a request body: three times what the longest list of keys needs. */
 const BODY_PARTS_MAX = 20_000;
 
 const HEADERS = {
@@ -38,7 +38,7 @@ export const STOPPING: CallError = new CallError(503, 'stopped', 'this server is
 const OVER = new CallError(503, 'cancelled', 'the call is over');
 const INTERNAL = new CallError(500, 'internal', "internal error: the server's log has the cause");
 
-/** Parses a request's body as JSON. Until then, the body takes nothing of the heap. */
+/** Parses a request's body as JSON. Until then, the body stays off the heap. */
 export type BodyParser = () => unknown;
 
 export class PageExchange {
@@ -138,11 +138,11 @@ export class PageExchange {
     this.fail(new CallError(status, code, message, this.isWriting ? { outcome: 'unknown' } : {}));
   }
 
-  /** Sends the whole response: server-sent events. `judge` throws if the visitor may receive no more. */
+  /** Sends the response as server-sent events. `reauthorize` throws if the caller may receive no more. */
   async stream(run: (send: (text: string) => Promise<void>) => Promise<void>, judge?: () => void): Promise<void> {
     clearTimeout(this.#deadline);
     claimOf(this.incoming)?.enter('standing');
-    // An application's server.close() waits for every response, and no event announces that call.
+    // Poll whether the application's server is closing: server.close() waits for every response, and emits no event when it is called.
     const { server } = this.incoming.socket as { readonly server?: { readonly listening: boolean } };
     const isListening = (): boolean => server?.listening === true;
     const wasListening = isListening();
@@ -158,7 +158,7 @@ export class PageExchange {
     const heartbeat = setInterval(() => void send(':\n\n'), HEARTBEAT_MS).unref();
     onAbort(this.signal, () => clearInterval(heartbeat));
     const running = run(send);
-    // The head waits for one turn, so that wrong arguments get their status.
+    // Delay the headers by one event loop iteration, so that invalid arguments can still set the HTTP status.
     const head = setImmediate(() => void send(':\n\n'));
     await running.finally(() => clearImmediate(head));
     await send(':\n\n');
@@ -198,7 +198,7 @@ export class PageExchange {
   #end(body: string | Buffer): void {
     clearTimeout(this.#deadline);
     this.#deadline = setTimeout(() => this.#outgoing.destroy(), STALLED_MS).unref();
-    // A text would stay on the heap until the visitor has read it.
+    // Convert to a Buffer, because a string would stay on the heap until the caller has read it.
     endCharged(this.#outgoing, typeof body === 'string' ? Buffer.from(body) : body, () => this.#deadline?.refresh());
     this.#over.abort(this.error ?? OVER);
   }

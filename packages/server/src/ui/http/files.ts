@@ -5,7 +5,7 @@ import { gunzipSync } from 'node:zlib';
 const POLICY =
   "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; base-uri 'none'; form-action 'none'";
 
-/** The names of all other files contain a hash of their content. */
+/** Files that browsers must revalidate. All other files have a content hash in their names. */
 const MUTABLE: ReadonlySet<string> = new Set(['index.html', 'licenses.txt']);
 
 export function sendText(outgoing: ServerResponse, status: number, text: string, headers: object = {}): void {

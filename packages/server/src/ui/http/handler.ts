@@ -17,7 +17,7 @@ const CALLS = '/api/1/';
 const TIMEOUT_MS = 30_000;
 const KIBIBYTE = 1024;
 
-/** The longest request of each kind of call. A write has room for etcd's largest value in base64. */
+/** Maximum body size for each kind of call. The limit for writes fits etcd's largest value in base64. */
 export const BODY_BYTES_MAX: Readonly<Record<PageCall['kind'], number>> = {
   read: 256 * KIBIBYTE,
   stream: 256 * KIBIBYTE,
@@ -35,7 +35,7 @@ export interface PageHandlerOptions {
   readonly hosts?: OwnHosts;
   /** The name of the setting that lists further host names, for the error. */
   readonly hostsSetting?: string;
-  /** The longest time for a call that is no stream, in milliseconds. Default: 30,000. */
+  /** Timeout for non-streaming calls, in milliseconds. Default: 30,000. */
   readonly timeoutMs?: number | undefined;
   readonly onForeign?: ForeignListener | undefined;
   readonly onFault: (error: unknown) => void;
@@ -58,7 +58,7 @@ export class PageHandler {
     const [path = ''] = url.slice(base.length).split('?', 1);
     outgoing.once('finish', () => limitUnreadBody(incoming, STALLED_MS));
     if (path === '') {
-      // The page's addresses are relative. So is this one, because a proxy may have removed a part of the path.
+      // Redirect to a relative URL, like all of the page's URLs, because a proxy may have stripped a path prefix.
       sendText(outgoing, 302, 'Found', { location: `./${base.slice(base.lastIndexOf('/') + 1)}/` });
     } else if (path.startsWith(CALLS)) void this.#call(path.slice(CALLS.length), incoming, outgoing);
     else {
@@ -111,7 +111,7 @@ export class PageHandler {
   }
 }
 
-/** Runs a call with its arguments, and responds. `judge` throws if the visitor may no longer get a response. */
+/** Runs a call with its arguments, and responds. `reauthorize` throws if the caller may no longer get a response. */
 export async function execute<Context>(
   call: PageCall<unknown, unknown, Context>,
   body: unknown,
@@ -128,7 +128,7 @@ export async function execute<Context>(
     return;
   }
   const response = await call.run(body, context, async () => {});
-  // A write is not judged again, because it may have ended its own caller's login.
+  // A write is not authorized again, because it may have ended its own caller's login.
   if (call.kind === 'read') judge();
   exchange.respond(response);
 }

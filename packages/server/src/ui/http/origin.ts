@@ -1,8 +1,8 @@
 /**
- * Keeps other web pages from calling. Browsers send client certificates and an application's cookies by themselves, so a request must
- * prove that it comes from the page:
+ * Protects against cross-site request forgery. Browsers send client certificates and an application's cookies by themselves, so a request
+ * must prove that it comes from the page:
  * - It has the header `quorate-ui`. Another origin can add a header only after a preflight, which is never granted.
- * - The browser's own account of the request's origin, if there is one, names this origin. Another port is another origin.
+ * - Its Sec-Fetch-Site or Origin header, if present, names this origin. Another port is another origin.
  *
  * QUORATE_HTTP_ORIGINS opens the key API and etcd's API to other origins, but not these calls.
  */

@@ -2,7 +2,10 @@
 import { escapedPieces, PIECE_CHARS } from '../../common/json-pieces.js';
 import { CallError } from '../common/errors.js';
 
-/** Twice the largest page of a list with the default limit on requests: 1 MiB of keys, one more key and a cursor, all of control bytes. */
+/**
+ * Maximum size of a JSON response. Twice the largest page of a list with the default limit on requests: 1 MiB of keys, one more key and a
+ * cursor, all of control bytes.
+ */
 export const RESULT_BYTES_MAX: number = 64 * 1024 * 1024;
 
 /** Returns the JSON of a value in UTF-8. Throws as soon as it exceeds `bytesMax`. */

@@ -1,4 +1,4 @@
-/** Checks for the arguments of Keys and History. They return keys as the store keeps them: one character per byte. */
+/** Checks for the arguments of the pages Keys and History. They return keys as the store keeps them: one character per byte. */
 import type { Check, Shape } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
 import { type Interval, keyInterval, prefixInterval } from '@quorate/store/keyspace/key-ranges';

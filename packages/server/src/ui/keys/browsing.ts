@@ -6,16 +6,18 @@ import type { ReadableRevisions } from '@quorate/ui/protocol/keys';
 import type { PageCallContext } from '../common/call.js';
 import { CallError } from '../common/errors.js';
 
-/** Work of one call that returns a cursor: about 100,000 keys. */
+/** Maximum work per call before it returns a cursor: about 100,000 keys. */
 export const WORK_MAX = 100_000;
-/** Milliseconds after a write during which browsing rests for REST_MS after each slice, and so leaves most of the thread to writes. */
+/** Milliseconds after a write during which browsing pauses for PAUSE_MS after each slice, and so leaves most of the thread to writes. */
 const BUSY_MS = 100;
 const REST_MS = 1;
-/** On a busy member, a call returns its cursor after both these milliseconds and these slices, well before its timeout. */
+/**
+ * On a busy member, a call returns a cursor early once it has exceeded both this time and this number of slices, well before its timeout.
+ */
 const LATE_MS = 1000;
 const LATE_SLICES = 20;
 
-/** Runs `work` on a view with the visitor's permissions. The work ends with the call. */
+/** Runs `work` on a view with the caller's permissions. The work ends with the call. */
 export async function browse<Response extends object>(
   { door, signal }: PageCallContext,
   work: (view: BrowseView) => Sliced<Response>,

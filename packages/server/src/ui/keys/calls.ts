@@ -1,4 +1,4 @@
-/** The calls of Keys and History. */
+/** The API calls of the pages Keys and History. */
 import type { KeysCalls } from '@quorate/ui/protocol/keys';
 import type { PageCallTable } from '../common/call.js';
 import { HISTORY } from './history.js';

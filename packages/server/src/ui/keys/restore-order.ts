@@ -1,10 +1,10 @@
-/** The order of a restore: that of the keys, except within a queue's group (api's recipes/queue/copying.ts). */
+/** Orders the writes of a restore: by key, except that the keys of a job group keep their queue order (api's recipes/queue/copying.ts). */
 import { groupPrefixOf, inGroupOrder } from '@quorate/api/internal';
 import type { Key } from '@quorate/store';
 import type { Difference, DifferenceVisitor } from '@quorate/store/browse/changes';
 import type { Sliced } from '@quorate/store/browse/view';
 
-/** Offers differences in the order of their keys, and returns the key at which it has ended early, if it has. */
+/** Visits differences in key order. Returns the key to resume from if the visitor stopped early. */
 type Walk = (from: Key, visitor: DifferenceVisitor) => Sliced<Key | undefined>;
 
 /** Like `walk`, in the order of a restore. A step that begins within a group reads the whole group again. */

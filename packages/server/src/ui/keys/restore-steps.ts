@@ -24,7 +24,7 @@ export class RestoreSteps {
     bytesOf: ({ key, right }) => 2 * key.length + (right?.value.length ?? 0),
     putOf: ({ right }) => right,
   });
-  /** Bytes that all changes add to the history, and the part of the steps before the last. */
+  /** Bytes added to the history by all steps, and by all steps but the last. */
   #growthBytes = 0;
   #earlierGrowthBytes = 0;
 
@@ -37,7 +37,7 @@ export class RestoreSteps {
       this.#earlierGrowthBytes = this.#growthBytes;
     }
     this.#packer.add(change);
-    // A deleted key that comes back replaces nothing.
+    // Recreating a deleted key moves no value into the history.
     if (left !== undefined) this.#growthBytes += CHANGE_BYTES_MAX + key.length + left.value.length;
   }
 

@@ -1,8 +1,8 @@
 /**
- * Puts keys back as they were at a revision. The history stays, and the restore is a new change.
+ * Restores keys to an earlier revision. The history stays, and the restore is a new change.
  *
  * A restore works out the same differences as its preview, from the revision that the preview saw, and compares each key with that
- * revision. So it never overwrites a change that the visitor has not seen. Differences that do not fit into one transaction take several
+ * revision. So it never overwrites a change that the user has not seen. Differences that do not fit into one transaction take several
  * steps, each with a call of its own (restore-steps.ts).
  */
 import { dueMsOf, ttlMsUntil } from '@quorate/api/internal';
@@ -21,7 +21,7 @@ import { RestoreSteps } from './restore-steps.js';
 import { differenceRow, optionalKey, rowsOf } from './rows.js';
 import { deletionOf, isAt, transact } from './writes.js';
 
-/** Number of steps, and work, after which scanChanges() stops counting. */
+/** Limits on restore steps and on scan work, after which scanChanges() stops counting. */
 const SCAN_STEPS_MAX = 100;
 const SCAN_WORK_MAX = 5 * WORK_MAX;
 
@@ -33,21 +33,27 @@ interface Restore extends Scope {
   readonly dropsLeases?: boolean | undefined;
 }
 
-/** Returns the end of a job's delay that has been deleted. The delay sorts before its job, so no step brings the job back without it. */
+/**
+ * If the difference is a job's deleted delay key, returns the job's due time. That key sorts before its job, so no step restores the job
+ * without its delay.
+ */
 function deletedDelayOf({ left, right }: Difference): number | undefined {
   return left === undefined && right !== undefined ? dueMsOf(right) : undefined;
 }
 
-/** Whether a key stays as it is. With `dropsLeases`, a past lease does not count: the key comes back without it, and so has no owner. */
+/**
+ * Whether the restore skips a key. With `dropsLeases`, a key that had a lease is not skipped for that reason, and is restored without the
+ * lease.
+ */
 function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boolean {
   const { key, left, right } = difference;
   const dueMs = deletedDelayOf(difference);
-  // `dropsLeases` does not apply, because a delay without a lease would hold its job for ever.
+  // `dropsLeases` does not apply, because a delay without a lease would block its job for ever.
   if (dueMs !== undefined) return dueMs <= Date.now();
-  // For a key that the visitor has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
+  // For a key that the user has named and whose lease is the same, this is an ordinary edit, such as the Undo of a saved value.
   if (prefix === undefined && left !== undefined && left.lease === right?.lease) return false;
   const reason = reasonToLeave({
-    // Without a prefix, the visitor has named each key.
+    // Without a prefix, the user has named each key.
     isRecord: isBelowRecipes(key) && !isBelowRecipes(prefix ?? key),
     hadLease: dropsLeases !== true && (right?.lease ?? NO_LEASE) !== NO_LEASE,
     hasLease: (left?.lease ?? NO_LEASE) !== NO_LEASE,
@@ -55,14 +61,14 @@ function isLeft({ prefix, dropsLeases }: Restore, difference: Difference): boole
   return reason !== undefined;
 }
 
-/** In each difference, `left` is the state that the visitor saw, and `right` the state to put back. */
+/** In each difference, `left` is the state that the user saw, and `right` the state to restore. */
 function visit(view: BrowseView, restore: Restore, first: Key, visitor: DifferenceVisitor): Sliced<Key | undefined> {
   const sides = { right: readable(view, restore.revision), left: readable(view, restore.seenRevision) };
   const query = { ...sides, intervals: intervalsOf(restore) };
   return inRestoreOrder((key, inner) => visitDifferences(view, { ...query, from: key }, inner), first, visitor);
 }
 
-/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. `seen` makes it a preview. */
+/** Counts the steps from the key `first` on, with bounded work. Returns whether keys remain. A preview passes `onDifference`. */
 function* scanChanges(
   view: BrowseView,
   restore: Restore,
@@ -137,7 +143,8 @@ export const RESTORES: PageCallTable<Pick<KeysCalls, 'keys/restore-preview' | 'k
         },
         isOver: () => false,
       });
-      // The first step answers for all, so that a refusal comes before any write. Each later step answers for its own write.
+      // The first step checks the history's capacity for all steps, so that a refusal comes before any write. Each later step checks only
+      // its own write.
       if (given.from === '' && following !== undefined) {
         const all = new RestoreSteps();
         yield* scanChanges(view, given, '', all);

@@ -8,7 +8,7 @@ import type { Difference, Hit, KeyRow, ValueSummary } from '@quorate/ui/protocol
 import { jsonBytes, jsonKey } from '../common/bytes.js';
 
 const PREVIEW_BYTES = 120;
-/** Bytes that a hit shows before its match. */
+/** Bytes of context shown before a search match. */
 const LEAD_BYTES = 24;
 /** Work of making one row, in the units of BrowseView. */
 const ROW_WORK = 16;

@@ -1,4 +1,4 @@
-/** The calls that change keys. Each is one transaction, which fails unless the keys are as the visitor saw them. */
+/** The calls that change keys. Each is one transaction, which fails unless the keys are as the user saw them. */
 
 import { QuorateError, type Result, type StoreResponse } from '@quorate/replica';
 import { storeError } from '@quorate/replica/serving';
@@ -10,7 +10,7 @@ import { type PageCallContext, type PageCallTable, write } from '../common/call.
 import { conflict } from '../common/errors.js';
 import { KEYS_MAX, key, listOf, revision, shape } from './arguments.js';
 
-/** `modRevision` is 0 for a key that does not exist. */
+/** Condition that the key was last modified at `modRevision`. 0 means that the key does not exist. */
 export function isAt(name: Key, modRevision: number): Compare {
   return { key: name, rangeEnd: undefined, target: 'mod', result: 'equal', operand: modRevision };
 }

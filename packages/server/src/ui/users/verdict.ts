@@ -1,13 +1,13 @@
-/** Asks the store's own judge whether a user may do something, and which of the user's roles it needs for a yes. */
+/** Uses the store's authorizer to check whether a user may do something, and which of the user's roles grant it. */
 import type { AuthState, Demand, Key, LeaseKeys, User } from '@quorate/store';
 import { Judge } from '@quorate/store/auth/judge';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
 import type { AccessVerdict, Action } from '@quorate/ui/protocol/users';
 import { jsonKey } from '../common/bytes.js';
 
-/** No question names a lease. */
+/** An empty lease table, because these checks never involve a lease. */
 const NO_LEASES: LeaseKeys = { keysOf: () => [], span: () => undefined, ids: () => [] };
-/** Most roles from which the needless ones are taken out. That work is quadratic. */
+/** Maximum number of roles for which a minimal granting set is computed. That work is quadratic. */
 const THINNED_MAX = 32;
 
 export function demandOf(action: Action, key: Key, isPrefix: boolean): Demand {

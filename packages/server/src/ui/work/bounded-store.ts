@@ -1,4 +1,4 @@
-/** A store for the views of records. It refuses reads that are too large. */
+/** A Store for the pages that show queue and schedule records. It refuses reads that are too large. */
 import { onAbort, Store, StoreError, systemClock } from '@quorate/api';
 import { MemberBackend } from '@quorate/replica/serving';
 import { readLimitOf } from '../../common/read-limits.js';
@@ -16,7 +16,7 @@ export function boundedStore({ door, signal }: PageCallContext, bytesMax: number
   return new BoundedStore(backend);
 }
 
-/** Returns the result of a read, or what `bad` makes of the reason why its records cannot be shown. */
+/** Returns the result of a read. If the records are too large to show, returns `fallback` of the error message. */
 export async function unlessBad<Row>(read: Promise<Row>, bad: (problem: string) => Row): Promise<Row> {
   try {
     return await read;
@@ -25,7 +25,7 @@ export async function unlessBad<Row>(read: Promise<Row>, bad: (problem: string) 
   }
 }
 
-/** Returns the reason why records cannot be shown, and throws any other error. */
+/** Returns the message of a "response too large" error, and rethrows any other error. */
 export function problemOf(error: unknown): string {
   if (error instanceof StoreError && error.code === 'answer-too-large') return error.message;
   throw error;

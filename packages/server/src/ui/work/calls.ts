@@ -28,7 +28,7 @@ const leaseId: Check<LeaseId> = (field, value) => {
   return BigInt.asIntN(64, BigInt(`0x${digits}`) * (sign === '' ? 1n : -1n));
 };
 
-/** Most arrays, objects and commas of a job that the page adds. */
+/** Max arrays, objects and commas of a job that the page adds. */
 const JOB_PARTS_MAX = 100_000;
 
 const json: Check<unknown> = (field, value) =>

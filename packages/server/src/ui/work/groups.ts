@@ -11,7 +11,7 @@ import { countBelow } from './problems.js';
 import { jobOf, READ_BYTES_MAX, SORTED_MAX } from './queues.js';
 import { inSlices } from './slices.js';
 
-/** Most groups that are compared, and most that are shown. */
+/** Maximum numbers of groups to compare and to show. */
 const COMPARED_MAX = 10_000;
 const SHOWN_MAX = 10;
 
@@ -21,7 +21,7 @@ export async function largestGroups(
 ): Promise<LargestGroups> {
   const { signal } = context;
   const [store, keys] = [boundedStore(context, READ_BYTES_MAX), new QueueKeys(name)];
-  // This read also checks the visitor's permission, which the walk does not.
+  // This read also checks the caller's permission, which the walk does not.
   const { count } = await store.kv.range({ prefix: keys.groups, countOnly: true, signal });
   if (count === 0) return { rows: [], total: 0, isMore: false };
   const found = await rank(keys, context);
@@ -32,7 +32,7 @@ export async function largestGroups(
   return { ...found, rows: await rowsOf(found.rows, withFirst, 1) };
 }
 
-/** A line has one key for each job: the `turn` key for the first, and a place for each other. */
+/** Ranks groups by size. A group's wait queue has one key per job: the `turn` key for the first job, and a position key for each other. */
 function rank(keys: QueueKeys, context: PageCallContext): Promise<LargestGroups> {
   const prefix = keyOf(keys.groups);
   return inSlices(context, function* (view) {
@@ -67,7 +67,7 @@ async function firstOf(
 ): Promise<JobGroup['first']> {
   const line = keys.line(group.name);
   let id = (await store.kv.get(line, { signal }))?.value.toString();
-  // No job has the turn until a worker runs.
+  // The key that names the group's current job does not exist until a worker runs.
   if (id === undefined && group.jobs <= SORTED_MAX) [id] = await idsInLine(store, line, { signal });
   const job = id === undefined ? undefined : await jobOf(store, keys, id, signal);
   return job && { id: job.id, state: job.state, error: job.error, dueAt: job.dueAt };

@@ -1,6 +1,6 @@
 /**
- * Reads and revokes leases. A visitor sees a lease if the visitor may read all of its keys. A lease without keys shows only to root and to
- * the user who asked for it.
+ * Reads and revokes leases. A caller sees a lease if the caller may read all of its keys. A lease without keys shows only to root and to
+ * the user who created it.
  */
 import type { Key, LeaseId } from '@quorate/store';
 import { type BrowseView, BYTES_PER_WORK, RESULT_KEY_BYTES_MAX, type Sliced } from '@quorate/store/browse/view';
@@ -11,16 +11,16 @@ import { conflict, notFound } from '../common/errors.js';
 import { keyOf, matcherOf, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
 
-/** Number of keys that are named for one lease. */
+/** Maximum number of keys listed for one lease. */
 const KEYS_MAX = 100;
-/** Bytes of keys after which no further key of a lease is named. */
+/** Bytes of keys after which no further key of a lease is listed. */
 const KEY_BYTES_MAX = 64 * 1024;
 
 export function isRoot({ door }: PageCallContext): boolean {
   return door.refusalOf({ kind: 'root' }) === undefined;
 }
 
-/** Any user may ask for a lease's times. Returns undefined if the lease has ended. */
+/** Returns a lease's TTL and remaining time, which any user may see, or undefined if the lease has ended. */
 export function timesOf(id: LeaseId, context: PageCallContext): LeaseTimes | undefined {
   const info = context.door.store().lease(id);
   if (info === undefined) return undefined;
@@ -34,12 +34,12 @@ function isShown(id: LeaseId, view: BrowseView, context: PageCallContext): boole
   const { leases } = view.keyspace;
   const info = leases.get(id);
   if (info === undefined || context.door.refusalOf({ kind: 'lease-keys', lease: id }) !== undefined) return false;
-  // The permission says nothing about deleted keys, which a lease may still list.
+  // Require a live key: the permission check ignores deleted keys, which a lease may still list.
   if (leases.visitKeys(id, () => {}).next().done !== true) return true;
   return isRoot(context) || (context.user !== undefined && info.user === keyOf(context.user));
 }
 
-/** Call this in the turn in which isShown() has returned true. */
+/** Call this synchronously after isVisible() has returned true. */
 function leaseOf(id: LeaseId, keysMax: number, view: BrowseView, context: PageCallContext): Lease {
   const { leases } = view.keyspace;
   const attached = leases.keysOf(id);
@@ -87,7 +87,7 @@ export function listLeases({ filter = '', after }: NamesRequest, context: PageCa
   });
 }
 
-/** Returns undefined also for a lease that the visitor does not see. */
+/** Returns undefined also for a lease that the caller may not see. */
 export function showLease(id: LeaseId, context: PageCallContext): Lease | undefined {
   const view = context.door.store().browse();
   try {
@@ -97,7 +97,10 @@ export function showLease(id: LeaseId, context: PageCallContext): Lease | undefi
   }
 }
 
-/** `keyCount` is the number that the visitor has agreed to. The store cannot compare it, so a key may still be attached in between. */
+/**
+ * `keyCount` is the number of keys that the user has confirmed. The store cannot check it atomically, so a key may still be attached before
+ * the revocation.
+ */
 export async function revokeLease(id: LeaseId, keyCount: number, context: PageCallContext): Promise<void> {
   const lease = showLease(id, context);
   if (lease === undefined) throw notFound('there is no such lease; it may have ended');

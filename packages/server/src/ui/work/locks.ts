@@ -1,6 +1,7 @@
 /**
- * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each place in a line is a key
- * `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds all places, however many other keys there are.
+ * Finds locks, semaphores, barriers and elections, including those of etcd's clients. Nothing lists them, but each holder or waiter has a
+ * lock key `NAME/<lease in hex>` that is attached to that lease. So a walk over the leases finds all lock keys, however many other keys
+ * there are.
  */
 import { participantIn } from '@quorate/api/internal';
 import type { Key, KeyValue, LeaseId } from '@quorate/store';
@@ -14,11 +15,11 @@ import { timesOf } from './leases.js';
 import { keyOf, matcherOf, mayRead, PAGE_ROWS } from './pages.js';
 import { inSlices } from './slices.js';
 
-/** Number of places that are shown of one lock. */
+/** Maximum number of holders and waiters shown for one lock. */
 const PLACES_MAX = 100;
 /** Bytes that are shown of a candidate's name. */
 const NAME_BYTES_MAX = 1024;
-/** Matches the names whose keys look like places, and which the pages of queues and schedules show. */
+/** Matches the keys of queue workers and schedules, which look like lock keys but are shown on their own pages. */
 const OF_RECIPES = /\/\.queue\/workers$|^quorate\/schedules\//;
 
 function placesOf(name: Key): Interval {
@@ -29,7 +30,7 @@ function endingOf(lease: LeaseId): string {
   return `/${lease.toString(16)}`;
 }
 
-/** The first places of a lock, and their number. */
+/** The first entries of a lock's wait queue, and its total length. */
 class Line {
   length = 0;
   readonly first: { readonly id: LeaseId; readonly revision: number }[] = [];
@@ -47,7 +48,7 @@ class Line {
   }
 }
 
-/** Calls `visit` for each place that the visitor may read, if `isWanted` accepts its lock's name. */
+/** Calls `visit` for each lock key that the caller may read, if `isWanted` accepts its lock's name. */
 function* walk(
   view: BrowseView,
   context: PageCallContext,
@@ -56,7 +57,7 @@ function* walk(
 ): Sliced<void> {
   const { leases } = view.keyspace;
   const look = (key: Key, name: Key, lease: LeaseId): void => {
-    // A visitor who could read only some of the places would see the wrong holder.
+    // A caller who could read only some of the lock keys would see the wrong holder.
     if (OF_RECIPES.test(name) || !mayRead(context, placesOf(name))) return;
     const found = context.door.store().get(key);
     if (found?.lease === lease) visit(name, found);
@@ -113,7 +114,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
       (after === undefined || name > after) && name <= (names[fitting] ?? name) && matches(name);
     yield* walk(view, context, isWanted, (name, place) => {
       if (!lines.has(name)) {
-        // The second and third place stand in if the holder leaves during the walk.
+        // Keep the next two waiters too, in case the holder releases the lock during the scan.
         lines.set(name, new Line(3));
         names.splice(names.findLastIndex((other) => other < name) + 1, 0, name);
         fitting = countFitting(names);
@@ -128,7 +129,7 @@ export function listLocks({ filter = '', after }: NamesRequest, context: PageCal
   });
 }
 
-/** Reads the keys below the name, which is cheaper than a walk over all leases, and shows the line at one revision. */
+/** Reads the keys below the name, which is cheaper than a walk over all leases, and shows the wait queue at one revision. */
 export async function showLock(name: Key, context: PageCallContext): Promise<Lock | undefined> {
   if (!mayRead(context, placesOf(name))) return undefined;
   return await inSlices(context, function* (view) {

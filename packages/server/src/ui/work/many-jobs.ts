@@ -24,7 +24,7 @@ const CHANGED_TOGETHER = 16;
 /** Number of jobs, and milliseconds of changes, after which a call returns a cursor. */
 const CHANGED_MAX = 512;
 const CHANGING_MS = 1_000;
-/** Share of the failed jobs that a retry may take if that is more than CHANGED_MAX, because each call reads all their keys. */
+/** Fraction of the failed jobs that one call may retry if that is more than JOBS_PER_CALL_MAX, because each call reads all their keys. */
 const RETRIED_SHARE = 1 / 32;
 
 function byAge(one: Found, other: Found): number {

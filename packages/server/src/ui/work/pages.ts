@@ -1,4 +1,4 @@
-/** Cuts lists of names into pages, and finds the names of the queues and schedules that the visitor may read. */
+/** Cuts lists of names into pages, and finds the names of the queues and schedules that the caller may read. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { Shape } from '@quorate/api/arguments';
 import type { Key } from '@quorate/store';
@@ -35,7 +35,7 @@ export function pageOf(names: Iterable<string>, { filter, after }: NamesRequest)
   return { rows, next: rest.length > PAGE_ROWS ? rows.at(-1) : undefined, total: matching.length };
 }
 
-/** Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also a turn. */
+/** Maps names to rows, a few at a time. Reads that run together share a request to the leader, but also block the event loop together. */
 export async function rowsOf<Name, Row>(
   names: readonly Name[],
   read: (name: Name) => Promise<Row>,
@@ -58,7 +58,7 @@ export interface Registry<Row> {
   readonly prefix: string;
   /** Returns the name in a key. Exactly one key must give each name. */
   readonly nameIn: (key: Buffer) => string | undefined;
-  /** The prefix of the keys that a visitor must be able to read in order to see a name. */
+  /** The prefix of the keys that a caller must be able to read in order to see a name. */
   readonly homeOf: (name: string) => string;
   /** Number of rows that are read at a time. */
   readonly together: number;
@@ -67,7 +67,7 @@ export interface Registry<Row> {
   readonly badRowOf: (name: string, problem: string) => Row;
 }
 
-/** Returns a page of the rows that the visitor may read. A row whose records are too large says so, and the others are served. */
+/** Returns a page of the rows that the caller may read. A row whose records are too large says so, and the others are served. */
 export async function listRows<Row>(
   request: NamesRequest,
   context: PageCallContext,

@@ -1,4 +1,4 @@
-/** Finds failed jobs and missed runs for the overview. A sound queue or schedule costs a few lookups, however many jobs it has. */
+/** Finds failed jobs and missed runs for the overview. A healthy queue or schedule costs a few lookups, however many jobs it has. */
 import { recordIn } from '@quorate/api/common';
 import {
   isMissed,
@@ -20,7 +20,7 @@ import { keyOf, mayRead, NAME_CHARS_MAX, PAGE_ROWS, rowsOf } from './pages.js';
 import { showSchedule } from './schedules.js';
 import { inSlices } from './slices.js';
 
-/** Most keys that are visited in the list of queues, and in that of schedules. */
+/** Max keys that are visited in the list of queues, and in that of schedules. */
 const KEYS_MAX = 20_000;
 /** Work of the lookups for one key. */
 const LOOKUPS_WORK = 32;

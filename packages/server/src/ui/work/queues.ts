@@ -26,22 +26,22 @@ import { listRows, PAGE_ROWS } from './pages.js';
 type RequestOf<Name extends keyof WorkCalls> = WorkCalls[Name]['request'];
 type ResponseOf<Name extends keyof WorkCalls> = WorkCalls[Name]['response'];
 
-/** Most jobs that a list sorts by their turn. A longer list is in the order of ids. */
+/** Maximum number of jobs that are sorted into execution order. A longer list is ordered by id. */
 export const SORTED_MAX = 2_000;
-/** Most windows of SORTED_MAX jobs that one call looks through for a page of waiting jobs. */
+/** Max windows of SORTED_MAX jobs that one call looks through for a page of waiting jobs. */
 const WINDOWS_MAX = 10;
 /** Bytes of values and results after which a page of jobs ends early. */
 const PAGE_BYTES = 4 * 1024 * 1024;
-/** Number of characters of a value or a result that a list has. */
+/** Number of characters of a job's value or result that a list shows. */
 const PREVIEW_CHARS = 160;
 const WORKERS_MAX = 100;
-/** Most bytes of one read. The largest job fits beside a failed one of the same id. */
+/** Maximum bytes of one read: enough for the largest job plus a failed job with the same id. */
 export const READ_BYTES_MAX: number = 4 * 1024 * 1024;
-/** Most bytes of the records of a queue's workers, which are all parsed. */
+/** Max bytes of the records of a queue's workers, which are all parsed. */
 const WORKERS_BYTES_MAX = 512 * 1024;
 const NO_JOB = 'this record is not a job, so no worker runs it';
 
-/** Begins the cursor of a sorted list, which is a position. The cursor of any other list is `>` and the last id. */
+/** Prefix of a sorted list's cursor, which is an offset. The cursor of any other list is `>` and the last id. */
 const POSITION = '#';
 
 async function rowOf(name: string, store: Store, signal: AbortSignal): Promise<QueueRow> {
@@ -109,7 +109,7 @@ async function usedUpLimitOf(
   return workers[0]?.rateLimit;
 }
 
-/** Presents a record that is no job as a job with an error, so that the visitor can see and remove it. */
+/** Presents a malformed record as a job with an error, so that the user can see and remove it. */
 function shownJobIn(bytes: Uint8Array): StoredJob {
   const start = (): string => Buffer.from(bytes.subarray(0, PREVIEW_CHARS)).toString();
   return unparsedJobIn(bytes) ?? { value: JSON.stringify(start()), failures: 0, error: NO_JOB };
@@ -137,7 +137,7 @@ interface Candidates {
   readonly after: (count: number) => string | undefined;
 }
 
-/** Returns the ids of a list in the order of their turn, unless they are too many. Only a group's waiting jobs have keys of their own. */
+/** Returns job ids in execution order, or undefined if there are too many. Only a group's waiting jobs have keys of their own. */
 async function sortedIdsOf(
   { queue, state, group }: RequestOf<'jobs'>,
   store: Store,
@@ -153,7 +153,7 @@ async function sortedIdsOf(
   return keyCount <= SORTED_MAX ? await idsOf(store, keys, state, { signal }) : undefined;
 }
 
-/** Returns the most jobs that a page reads. A group's jobs lie among the others. */
+/** Returns the maximum number of jobs to read for one page. A group filter needs more, because the group's jobs are mixed with others. */
 function readMaxOf({ group }: RequestOf<'jobs'>): number {
   return group === undefined ? PAGE_ROWS : SORTED_MAX;
 }
@@ -198,7 +198,7 @@ export async function listJobs(request: RequestOf<'jobs'>, context: PageCallCont
   let [read, bytes] = [0, 0];
   const readMax = Math.min(ids.length, readMaxOf(request));
   while (read < readMax && rows.length < PAGE_ROWS && bytes < PAGE_BYTES) {
-    // Small jobs are read together, and large ones each in a turn of its own.
+    // Read small jobs in batches, and large ones one per event loop iteration.
     const together = read === 0 || bytes > 16_384 * read ? 1 : 7;
     const some = ids.slice(read, Math.min(read + together, read + PAGE_ROWS - rows.length, readMax));
     for (const job of await Promise.all(some.map(jobOrBad))) {

@@ -41,7 +41,7 @@ export async function startSample(
     webs,
     workers,
     signal: running.signal,
-    // A visitor may revoke any lease and delete any key, so a process may fail at any time.
+    // A user of the page may revoke any lease and delete any key, so a process may fail at any time.
     run: (process) => void process.catch(() => {}),
     async until(condition) {
       while (!(await condition())) {
@@ -101,7 +101,7 @@ async function startQueues({ webs: [web], workers, signal, run, until }: Shop): 
     const value = { template: 'review', order, to: `customer-${order}@example.com` };
     await emails.add(value, { id: `review-${order}`, delayMs: (2 + 5 * index) * HOUR_MS });
   }
-  // Each error lasts for all attempts, and is gone when a visitor retries the job.
+  // Each error lasts for all attempts, and is gone when a user retries the job.
   const attempts = 3;
   const send = ({ id, attempt }: { readonly id: string; readonly attempt: number }): void => {
     const error = errors.get(id);

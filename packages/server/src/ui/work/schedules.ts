@@ -6,7 +6,7 @@ import { notFound } from '../common/errors.js';
 import { boundedStore, unlessBad } from './bounded-store.js';
 import { keyOf, listRows, mayRead } from './pages.js';
 
-/** Most bytes that are read of one schedule. A thousand processes take a third of it. */
+/** Maximum bytes read for one schedule: three times what the records of 1,000 processes take. */
 const SCHEDULE_BYTES_MAX = 512 * 1024;
 /** Number of processes in a row of the list, which only shows whether there are any. */
 const LISTED_PROCESSES_MAX = 20;
@@ -23,7 +23,7 @@ export function listSchedules(request: NamesRequest, context: PageCallContext): 
     nameIn: (key) => {
       const name = nameIn(key);
       if (name === undefined || !key.toString('latin1').endsWith('/last')) return name;
-      // A schedule that has both keys counts with its settings.
+      // Skip the `last` key if the schedule also has a settings key, so that the schedule is listed once.
       const settings = keyOf(keysOf(name).settings);
       const isDouble =
         mayRead(context, { from: settings, end: `${settings}\0` }) && door.store().get(settings) !== undefined;
