@@ -1,4 +1,4 @@
-/** Internal entry point: the parts that start a server and watch over it. */
+/** Internal entry point: the parts that start a server and monitor it. */
 
 export { DURATION_MARK, logBlockedThread } from './live/blocked-thread.js';
 export { LiveSettings } from './live/live-settings.js';

@@ -1,9 +1,10 @@
 /**
- * Admits a client's request. etcd's API, the HTTP API and the web page all take these steps, and only put the outcome into their own words:
+ * Admits a client's request. etcd's API, the HTTP API and the web page all take these steps, and differ only in how they report the
+ * outcome:
  *
  *     rate limits -> audit trail -> ClientGate -> identity -> permission -> the caller's handlers
  *
- * The handlers reach the member through the caller's UserDoor, which judges each operation on the store.
+ * The handlers reach the member through the caller's UserDoor, which authorizes each operation on the store.
  */
 
 import type { ClientGate, Purpose } from '@quorate/core';
@@ -21,13 +22,13 @@ export interface ServerGuards {
 /** One protocol's access to an open member. */
 export interface WayIn<Handlers> {
   readonly callers: Callers;
-  /** The member's own door. */
+  /** The member's callback API, without permission checks. */
   readonly door: ServedDoor;
   readonly gate: ClientGate;
   handlersOf(caller: Caller | undefined): Handlers & { readonly door: UserDoor };
 }
 
-/** The terms on which one kind of request is admitted. */
+/** The checks that apply to one kind of request. */
 export interface AdmissionRule {
   readonly isLimited: boolean;
   /** Whether the request may last so long that the audit log is turned on meanwhile. */
@@ -54,11 +55,11 @@ export interface ArrivedRequest<Handlers, Answer> {
   readonly rule: AdmissionRule;
   /** The argument for `rule.refusalOf()`. */
   readonly request?: unknown;
-  /** The way to the member, or a function for a response that is the same for every user, such as that to a probe. */
+  /** Access to the member, or a function that builds a response that is the same for every user, as for a health probe. */
   readonly way: WayIn<Handlers> | (() => Later<Answer>);
-  /** The purpose with which the request passes the gate. Undefined skips the gate. */
+  /** The category of the request, by which ClientGate decides whether it may run. Undefined skips that check. */
   readonly purpose: Purpose | undefined;
-  /** Begins to record the request. */
+  /** Starts recording the request in the audit log. */
   audit(log: Audit): void;
   /** Whether the member catches up before it denies the request, because the member may lack a recent user, grant or password. */
   catchesUp?(): boolean;
@@ -80,11 +81,11 @@ export function admit<Handlers, Answer>(
   return proceed(arrival);
 }
 
-/** Takes the steps from the gate on. A request that is counted and audited already begins here when it must be judged again. */
+/** Runs admit() from the ClientGate step on. A request that is already rate-limited and audited starts here to be authorized again. */
 export function proceed<Handlers, Answer>(arrival: ArrivedRequest<Handlers, Answer>): Later<Answer> {
   const { way, sender, rule, purpose } = arrival;
   if (typeof way === 'function') return way();
-  // Even an open gate has work to do before a backup.
+  // A backup contains all secrets, so even an open gate first catches up with the leader, in case the user was deleted.
   if (purpose === undefined || (way.gate.isOpen && purpose !== 'backup')) {
     const verdict = judge(way, sender, rule, arrival.request);
     return typeof verdict === 'string' ? reconsider(way, arrival, verdict) : arrival.serve(verdict);
@@ -97,8 +98,9 @@ export function proceed<Handlers, Answer>(arrival: ArrivedRequest<Handlers, Answ
 }
 
 /**
- * Decides on the member's present state, and returns the caller's handlers or a denial. A new guard belongs before the last line, where
- * the fast paths meet it too. A request may be judged several times. `isChecked` says that its password has just been verified.
+ * Authorizes the request against the member's current state, and returns the caller's handlers or a denial. A new guard belongs before the
+ * last line, where the fast paths run it too. A request may be authorized several times. `isChecked` says that its password has just been
+ * verified.
  */
 function judge<Handlers>(
   way: WayIn<Handlers>,
@@ -115,7 +117,7 @@ function judge<Handlers>(
   return rule.refusalOf(handlers.door, request) ?? handlers;
 }
 
-/** Acts on a verdict, after the two waits that can overturn a denial: for the leader, and for the hash of a password. */
+/** Serves or refuses the request. A denial may first be overturned by catching up with the leader, or by verifying a password. */
 async function reconsider<Handlers, Answer>(
   way: WayIn<Handlers>,
   arrival: ArrivedRequest<Handlers, Answer>,
@@ -138,7 +140,9 @@ async function reconsider<Handlers, Answer>(
   return typeof verdict === 'string' ? arrival.refuse({ outcome: 'denied', code: verdict }) : arrival.serve(verdict);
 }
 
-/** The fast path, which needs no ArrivedRequest. Returns the caller's handlers if admit() would only judge the request and serve it. */
+/**
+ * The fast path, which needs no IncomingRequest. Returns the caller's handlers if admit() would only authorize the request and serve it.
+ */
 export function admittedAtOnce<Handlers>(
   { requestLimits, audit }: ServerGuards,
   way: WayIn<Handlers>,

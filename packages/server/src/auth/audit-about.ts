@@ -1,9 +1,9 @@
 /**
  * The field `about` of an audit line. It is built from decoded operations, never from a request's text, so it names what was executed.
  *
- * Only the fields in ABOUT are taken, so a value, a password or a token never gets into the log. A call that may have changed something
- * is described in full, which the limit of a request's size bounds. Any other call gets at most BRIEF_MAX characters, because anyone can
- * send one.
+ * Only the fields in LOGGABLE_FIELDS are taken, so a value, a password or a token never gets into the log. A call that may have changed
+ * something is described in full, which the limit of a request's size bounds. Any other call gets at most BRIEF_MAX characters, because
+ * anyone can send one.
  */
 import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
@@ -47,7 +47,7 @@ const ABOUT: ReadonlySet<string> = new Set([
 /** Maximum length of a logged text or key. */
 export const TEXT_MAX = 1024;
 const BRIEF_MAX = 2048;
-/** So many operations take more than BRIEF_MAX characters. */
+/** Maximum operations in a brief description. This many already exceed BRIEF_MAX characters. */
 const BRIEF_ITEMS_MAX = 128;
 /** Number of a transaction's reads that are kept for a denial. Every audited transaction pays for their copies. */
 const READS_MAX = 16;
@@ -74,7 +74,7 @@ export function aboutOf(fields: AuditFields | undefined, response?: TxnResponse)
   return withoutGaps(response === undefined ? fields : branchesRun(fields, response)) as object | undefined;
 }
 
-/** Describes a call that changed nothing. */
+/** Describes a call that changed nothing, truncated to BRIEF_MAX characters. */
 export function brieflyAbout(fields: AuditFields | undefined): object | undefined {
   if (fields?.['truncated'] !== undefined) return { truncated: fields['truncated'] };
   const about = aboutOf(startOf(fields) as AuditFields | undefined);

@@ -68,7 +68,7 @@ function lineOf(fields: object): string {
   return `${JSON.stringify({ time: new Date().toISOString(), ...fields })}\n`;
 }
 
-/** Unlike appendFile(), which takes a turn of the event loop for each 512 KiB, this function keeps up when the member is busy. */
+/** Unlike appendFile(), which takes an event loop iteration for each 512 KiB, this function keeps up when the member is busy. */
 async function append(path: string, bytes: Buffer): Promise<void> {
   const file = await open(path, 'a', FILE_MODE);
   try {
@@ -90,7 +90,7 @@ export class AuditLog implements Audit {
   linesLost = 0;
   readonly #target: string | Append;
   readonly #failed: (error: Error) => void;
-  /** The lines wait outside the heap, which the store may have filled. */
+  /** Lines not yet written. Buffers keep them off the heap, which the store may have filled. */
   #waiting: Buffer[] = [];
   #waitingLength = 0;
   #reservedLength = 0;
@@ -108,7 +108,7 @@ export class AuditLog implements Audit {
   /**
    * `target` is a file path, or writes to standard error. Throws if the file cannot be opened.
    *
-   * `failed` is called when a write fails. A run of consecutive failures causes only one call.
+   * `onError` is called when a write fails. A run of consecutive failures causes only one call.
    */
   constructor(target: string | Append, failed: (error: Error) => void) {
     this.#target = target;
@@ -143,7 +143,7 @@ export class AuditLog implements Audit {
 
   get #hasCapacity(): boolean {
     const isStalled = this.#writing !== undefined && performance.now() - this.#batchBeganMs > STALLED_MS;
-    // Writes in progress keep their descriptions on the heap, so they are bounded even then.
+    // Writes in progress keep their descriptions on the heap, so they are bounded even while the disk is stalled.
     return (isStalled ? 0 : this.#waitingLength) + this.#reservedLength <= RESERVED_MAX;
   }
 

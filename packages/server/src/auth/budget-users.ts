@@ -1,4 +1,4 @@
-/** Tells the budget whose share a request spends. */
+/** Returns the function by which the memory budget finds the authenticated user to charge for a request. */
 import type { BudgetOptions } from '../budget/budget.js';
 import { type Callers, nameOf } from './callers.js';
 

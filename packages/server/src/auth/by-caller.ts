@@ -10,7 +10,10 @@ export class ByCaller<Handlers> {
   readonly anonymous: Handlers;
   readonly #door: ServedDoor;
   readonly #make: (door: UserDoor) => Handlers;
-  /** The doors that calls may still use. The budget charges a caller once, so no caller may get a second set while its first is in use. */
+  /**
+   * Each caller's UserDoor, for as long as calls still use it. The budget charges a caller once, so no caller may get a second set of
+   * handlers while its first is in use.
+   */
   readonly #doors = new Map<string, WeakRef<UserDoor>>();
   readonly #entries = new WeakMap<UserDoor, CallerHandlers<Handlers>>();
   readonly #collected = new FinalizationRegistry<string>((name) => {

@@ -66,13 +66,13 @@ export function basicOf(authorization: string): { readonly name: string; readonl
   return colon < 1 ? undefined : { name: pair.slice(0, colon), password: pair.slice(colon + 1) };
 }
 
-/** Leaves out the signature, which has more than one spelling. */
+/** Returns the token without its signature, which has several valid encodings. */
 function signedPartOf(token: string): string {
   return token.slice(0, token.lastIndexOf('.'));
 }
 
 export class Callers {
-  /** Returns true while the member gives way to a second cluster. The gates then admit no call for data. */
+  /** Returns true while the member refuses data requests because it has detected a second cluster (split brain). */
   isYielding: () => boolean = () => false;
   /** Counts a request against its user's rate limit, or returns the milliseconds to wait. RequestLimits sets it. */
   countRequest: (user: string) => number | undefined = () => undefined;
@@ -96,7 +96,9 @@ export class Callers {
     return this.#rights().auth.isEnabled;
   }
 
-  /** Returns the gate that callers pass before they are judged. Every protocol uses it. */
+  /**
+   * Creates the ClientGate, which delays or refuses requests before authorization if the member cannot serve them. Every protocol uses it.
+   */
   gateOf(door: ServedDoor): ClientGate {
     return new ClientGate(door, { ...this.#options, isYielding: () => this.isYielding() });
   }
@@ -142,7 +144,10 @@ export class Callers {
     return { user, revision: undefined, passwordRevision: users.get(user)?.passwordRevision, tokenKey };
   }
 
-  /** Returns the user whom the header proves at once. Unlike identify(), this is safe for a request that never gets to check(). */
+  /**
+   * Returns the user that the header authenticates without a password hash. Unlike identify(), this is safe for a request that never gets
+   * to check().
+   */
   peek(authorization: string, host: string): string | undefined {
     if (!BASIC.test(authorization)) {
       const caller = this.identify({ authorization, certificateName: undefined });

@@ -42,7 +42,7 @@ export class FailedLogins {
 
   /** Milliseconds until the user may retry from this host, or 0 if there is no wait. */
   waitMs(user: string, host: string): number {
-    // Every request with a cached password asks, and most members have seen no failure.
+    // Fast path: every request with a cached password gets here, and most members have seen no failed login.
     const failures = this.#failures.size === 0 ? undefined : this.#failures.get(keyOf(user, host));
     if (failures === undefined || failures.count < FREE) return 0;
     const waitMs = backoffMs(failures.count - FREE, WAIT_MS_MIN, WAIT_MS_MAX);

@@ -64,7 +64,10 @@ export class Jwt {
   readonly #clusterId: (() => number) | undefined;
   readonly #signer: Signer;
   readonly #known = new TokenMap<JwtClaims>();
-  /** A signature can take milliseconds, and a client repeats a refused token with every call. Such tokens must not push out valid ones. */
+  /**
+   * Cached signature checks, because one can take milliseconds and a client repeats a refused token with every call. The cache is separate
+   * so that refused tokens cannot evict valid ones.
+   */
   readonly #signatures = new TokenMap<boolean>();
 
   /** Throws if the signing method is unknown or a key does not match the method. */
@@ -126,7 +129,7 @@ export class Jwt {
 
   #check(token: string): JwtClaims | undefined {
     const [header = '', body = '', signature = '', rest] = token.split('.');
-    // Nothing unsigned is parsed, because a stranger's JSON may be long and deep.
+    // Nothing unsigned is parsed, because an unauthenticated caller's JSON may be long and deep.
     if (rest !== undefined || !this.#isSigned(token, `${header}.${body}`, signature)) return undefined;
     const { alg, crit } = objectIn(header) ?? {};
     if (alg !== this.#method || crit !== undefined) return undefined;

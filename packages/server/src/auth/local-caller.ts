@@ -1,4 +1,4 @@
-/** Tells callers on the member's own machine from all others. */
+/** Detects whether a caller is on the member's own machine. */
 import { networkInterfaces } from 'node:os';
 
 /** `address` is the caller's host:port, as its socket reports it. */

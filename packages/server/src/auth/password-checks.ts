@@ -1,8 +1,8 @@
 /**
  * Verifies passwords for every protocol: the throttle first, then the cache of right passwords, and last the hash.
  *
- * The cache must not let a guess avoid the throttle. So the passwords of one user from one address take turns, and a cached password
- * waits for its turn like any other. Requests with equal credentials share a turn and a hash.
+ * The cache must not let a guess avoid the throttle. So the passwords of one user from one address are checked one at a time, and a cached
+ * password queues like any other. Requests with equal credentials share a queue entry and a hash.
  *
  * The same wrong password counts once, because its repetition is no guess. A program that still has an old password would otherwise lock
  * out the programs with the new one at its address.
@@ -30,11 +30,11 @@ export interface LoginAttempt {
   readonly isWanted?: (() => boolean) | undefined;
 }
 
-/** The attempts with one password that are in progress for a user at a host. */
+/** One entry in the wait queue of a user and host: the concurrent attempts that have the same password. */
 class Turn {
   readonly digest: string;
   attempts = 0;
-  /** The end of the turn before, while this one waits for it. Each end thus wakes one turn, however long the line is. */
+  /** Resolves when the previous group in the queue ends. Each group thus wakes only its successor, however long the queue is. */
   before: Promise<void> | undefined;
   end: () => void = () => {};
   readonly #ended = new Promise<void>((resolve) => {
@@ -54,7 +54,10 @@ interface Hashing {
 }
 
 const SALT_BYTES = 32;
-/** Memory of all attempts in progress, beyond which only a host below the second limit gets in. An attempt outlasts a client that has left. */
+/**
+ * Memory limit for all login attempts in progress. Above it, only hosts below SMALL_HOST_BYTES_MAX are accepted. An attempt keeps its
+ * memory even after its client disconnects.
+ */
 const HELD_BYTES_MAX = 8 * 1024 * 1024;
 const SMALL_HOST_BYTES_MAX = 64 * 1024;
 const ATTEMPT_BYTES = 1024;
@@ -69,11 +72,11 @@ export class PasswordChecks {
   /** The wrong passwords that peek() has seen. They are counted apart, because verify() may count them too. */
   readonly #peeks = new FailedLogins();
   #lastPeeked = '';
-  /** The wrong passwords that have been refused and counted, by #guessOf(). */
+  /** The wrong passwords that have been refused and counted, keyed by #guessKey(). */
   readonly #refused = new TokenMap<true>();
   /** The digest of each user's right password, and the stored hash that it has matched. */
   readonly #known = new Map<string, { readonly digest: string; readonly hash: string | undefined }>();
-  /** The last turn in each line. */
+  /** The last group in the wait queue of each host and user. */
   readonly #turns = new Map<string, Turn>();
   readonly #hashings = new Map<string, Hashing>();
   readonly #heldByHost = new Map<string, number>();
@@ -108,7 +111,10 @@ export class PasswordChecks {
     return false;
   }
 
-  /** Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would cover for guesses beside it. */
+  /**
+   * Forgets the failures of a user at an address. Use of a cached password does not, or a busy client would keep resetting the throttle for
+   * an attacker at the same address.
+   */
   forgive(user: string, address: string): void {
     this.#failures.succeeded(user, hostOf(address));
     this.#peeks.succeeded(user, hostOf(address));
@@ -162,7 +168,7 @@ export class PasswordChecks {
     if (isThrottled()) return { outcome: 'wait', waitMs };
     if (this.#auth().isEnabled && this.#refused.get(this.#guessOf(user, host, digest))) return { outcome: 'refused' };
     const pauseMs = this.#rightDigest(user) === digest ? 0 : this.#failures.pauseMs(host);
-    // The attempts of clients that have left must not hold up the line.
+    // Attempts of disconnected clients must not delay the queue.
     if (pauseMs > 0 && isWanted?.() === false) throw new PasswordsBusyError('the caller has given up');
     if (pauseMs > 0) await delay(pauseMs);
     for (;;) {
@@ -174,7 +180,8 @@ export class PasswordChecks {
       const isDue = (): boolean => !isThrottled() && isWanted?.() !== false;
       const isRight = await this.#hash(password, digest, hash, host, isDue).catch((error: unknown) => {
         if (isThrottled()) return false;
-        // The cached password would have passed without a hash, so even an attempt that gets none tells the caller something.
+        // Count a failure although the hash did not run. The correct password is cached and needs no hash, so the error reveals a wrong
+        // guess.
         if ((this.#rightDigest(user) ?? digest) !== digest) this.#failures.failed(user, host);
         throw error;
       });
@@ -195,7 +202,7 @@ export class PasswordChecks {
     this.#refused.set(guess, true);
   }
 
-  /** The stored hash is a part of the result, because a wrong password can become the right one. */
+  /** Returns the cache key of a wrong password. It includes the stored hash, because a password change can make the guess correct. */
   #guessOf(user: string, host: string, digest: string): string {
     return `${host} ${digest} ${this.#auth().users.get(user)?.passwordHash}`;
   }

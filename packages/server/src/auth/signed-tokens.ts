@@ -102,7 +102,10 @@ export class SignedTokens {
   }
 }
 
-/** Decoding base64 skips foreign characters. A valid token could otherwise have any length, and so could the keys of a cache of tokens. */
+/**
+ * Whether `text` is longer than the base64 of `decoded`. Decoding skips invalid characters, so without this check a valid token, and thus a
+ * cache key, could have any length.
+ */
 export function isPadded(text: string, decoded: Uint8Array): boolean {
   return text.length > 4 * Math.ceil(decoded.length / 3);
 }

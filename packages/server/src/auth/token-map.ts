@@ -1,9 +1,9 @@
-/** Remembers something about the latest tokens, in little memory however long they are. The budget does not count it. */
+/** A bounded cache keyed by auth token, which stays small however long the tokens are. The memory budget does not count it. */
 import { createHash } from 'node:crypto';
 import { memoryThere } from '@quorate/replica/starting';
 
 const ENTRIES_MAX = 10_000;
-/** Longest token that is its own key. Hashing each one would slow down every request. */
+/** Tokens up to this length are used as map keys unhashed. Hashing every token would slow down every request. */
 const KEPT_CHARS_MAX = 256;
 /** Share of the heap that the user names in one map may take. */
 const NAMES_SHARE = 1 / 256;
@@ -29,7 +29,7 @@ export class TokenMap<Value> {
 
   /** Drops the oldest entries to make room. `name` is the user name that the value keeps, if any. */
   set(token: string, value: Value, name: string = ''): void {
-    // A part of a header would keep the whole header.
+    // Copy the key, because a V8 substring would keep the whole header in memory.
     const key = structuredClone(keyOf(token));
     this.#drop(key);
     this.#nameChars += name.length;

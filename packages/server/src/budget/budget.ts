@@ -1,11 +1,11 @@
-/** Everything that a member holds for callers, over all protocols, and its limits (docs/internals/decisions/0038). */
+/** Accounts for and limits the memory, requests and connections that clients use, over all protocols (docs/internals/decisions/0038). */
 import { memoryThere } from '@quorate/replica/starting';
 import { BudgetClaim, type ClaimTerms, type Ledgers } from './claim.js';
 import { Pool, type Who } from './pool.js';
 import { type Lobby, Seat } from './seat.js';
 import { Unread } from './unread.js';
 
-/** What a request shows of its sender. */
+/** The address and credentials of a request. */
 export interface RequestSender {
   /** The remote IP address. */
   readonly host: string;
@@ -18,7 +18,7 @@ export interface BudgetOptions {
   readonly connectionsMax: number;
   /** Milliseconds for which a message that has begun may make no progress. */
   readonly receiveTimeoutMs: number;
-  /** Returns the user whom the credentials prove, `null` if they prove none, or undefined if no login is needed. */
+  /** Returns the user that the credentials authenticate, `null` if there is none, or undefined if no login is needed. */
   readonly userOf?: ((sender: RequestSender) => string | null | undefined) | undefined;
   /** Limit for requests, streams and watches. Default: by the heap's size. */
   readonly bytesMax?: number | undefined;
@@ -33,7 +33,7 @@ const MIB = 1024 * KIB;
 
 type Thing = 'grpcCall' | 'grpcStream' | 'httpRequest' | 'http2Bridge' | 'watch' | 'renewal' | 'connection' | 'caller';
 
-/** Bytes of memory that a thing takes besides its headers, keys and body. */
+/** Fixed memory charge for each kind of resource, in bytes. Headers, keys and bodies are charged in addition. */
 export const COSTS: Readonly<Record<Thing, number>> = {
   grpcCall: 1.5 * KIB,
   grpcStream: 4 * KIB,
@@ -41,7 +41,7 @@ export const COSTS: Readonly<Record<Thing, number>> = {
   /** The in-memory connection of a request over HTTP/2 that is not gRPC. */
   http2Bridge: 16 * KIB,
   watch: KIB,
-  /** A lease renewal that is not answered yet. */
+  /** A lease renewal in flight. */
   renewal: 2 * KIB,
   /** The most that an idle connection keeps on the heap, including its tables of headers and its last credentials. */
   connection: 32 * KIB,
@@ -52,7 +52,7 @@ export const COSTS: Readonly<Record<Thing, number>> = {
 /** Longest credentials that a connection may remember. */
 const CREDENTIALS_KEPT_MAX = KIB;
 const PROBE_BYTES_MAX = 4 * MIB;
-/** Room for the largest request, which the first call with a password may be. */
+/** Minimum budget for unauthenticated callers. The largest request must fit, because it may carry a password that is not verified yet. */
 const STRANGER_BYTES_MIN = 5 * MIB;
 const STRANGERS_SHARE = 1 / 8;
 const SWEEP_MS = 500;
@@ -62,7 +62,7 @@ const CONNECTIONS_FACTOR = 2;
 
 const MEMBERS: Who = { name: 'members', isStranger: false };
 
-/** The store may take the other three quarters of the heap beyond its first 64 MiB (memory-quota.ts). */
+/** Returns the default budget: a quarter of the heap beyond its first 64 MiB. The store may take the rest (memory-quota.ts). */
 export function bytesOfHeap(heapBytes: number): number {
   return Math.floor(Math.min(4096 * MIB, Math.max(16 * MIB, (heapBytes - 64 * MIB) / 4)));
 }
@@ -75,7 +75,7 @@ export class Budget implements Ledgers {
   readonly requests: Pool;
   readonly connections: Pool;
   readonly unread: Unread;
-  /** Probes have a pool of their own, in which the oldest gives way. So no other load keeps a new probe out. */
+  /** Health probes have their own pool, which evicts the oldest when full. So no other load can block a new probe. */
   readonly #probes: Pool;
   readonly #lobby: Lobby = new Map();
   readonly #options: BudgetOptions;
@@ -122,7 +122,9 @@ export class Budget implements Ledgers {
     this.unread = new Unread(options.unreadBytesMax ?? Math.floor(bytesMax / 2), (reason) => this.#reported(reason));
   }
 
-  /** Decides whose share a request spends. A name counts only once it is proven, so nobody can spend the share of another. */
+  /**
+   * Decides which caller a request is charged to. A user name counts only once it is authenticated, so nobody can spend another's share.
+   */
   termsOf(sender: RequestSender): ClaimTerms {
     const who = this.#whoIs(sender);
     const mayLogIn = who.isStranger && sender.authorization !== undefined;
@@ -131,7 +133,7 @@ export class Budget implements Ledgers {
     return { ledgers: this, pool: this.memory, who, identify, isBulky };
   }
 
-  /** The terms for a request that proves to come from another member, such as a join. */
+  /** The reservation options for an authenticated request from another member, such as a join. */
   get memberTerms(): ClaimTerms {
     return { ledgers: this, pool: this.memory, who: MEMBERS };
   }
@@ -140,7 +142,7 @@ export class Budget implements Ledgers {
     return { ledgers: this, pool: this.#probes, who: { name: `probe ${host}`, isStranger: true }, isExpendable: true };
   }
 
-  /** `close` is called if the connection must give way. */
+  /** Allocates a slot for a new connection. `close` is called if the connection is evicted. */
   seat(host: string, close: () => void): Seat {
     return new Seat(this.connections, this.#lobby, this.#whoIs({ host }), close);
   }

@@ -1,20 +1,22 @@
-/** The part of the budget that one request, stream or watch holds. Its transport reports what it keeps, and ends it when told to. */
+/**
+ * The memory that one request, stream or watch reserves in the budget. The transport reports the usage, and ends the request on eviction.
+ */
 import { assert } from '@quorate/common/assert';
 import type { Holder, HoldState, Pool, PoolHold, Who } from './pool.js';
 import type { ResponseReader, Unread, Weight } from './unread.js';
 
-/** Why a claim ends early: there is no room for it, its request has not arrived in time, or its response stays unread. */
+/** Why a reservation ends early: the budget is full, its request has not arrived in time, or its response stays unread. */
 export type Cause = 'full' | 'late' | 'unread';
 
 export interface BudgetClaimant {
-  /** Ends the request, and frees what it holds. The claim is released already. */
+  /** Ends the request, and frees what it holds. The reservation is released already. */
   evict(reason: string, cause: Cause): void;
 }
 
 export interface Ledgers {
   readonly requests: Pool;
   readonly unread: Unread;
-  /** Makes sure that deadlines and stalled readers get looked at. */
+  /** Schedules the next check for receive timeouts and stalled readers. */
   watchTime(): void;
 }
 
@@ -22,7 +24,7 @@ export interface ClaimTerms {
   readonly ledgers: Ledgers;
   readonly pool: Pool;
   readonly who: Who;
-  /** Identifies a stranger again. */
+  /** Identifies an unauthenticated caller again, whose password may have been verified meanwhile. */
   readonly identify?: (() => Who) | undefined;
   /** Whether `identify` holds credentials that are too long to be kept beyond their request. */
   readonly isBulky?: boolean | undefined;
@@ -31,11 +33,11 @@ export interface ClaimTerms {
   readonly isForWatch?: boolean | undefined;
 }
 
-/** Bytes per millisecond below which a message falls behind its deadline. */
+/** Minimum receive rate. A slower message eventually times out. */
 const RATE_MIN = 1;
 
 export class BudgetClaim implements Holder, ResponseReader {
-  /** Tells whether the response would be small, if it were built now. */
+  /** Returns whether the response would be small, if it were built now. */
   isSmall: (() => boolean) | undefined = undefined;
   /** Whether a watch of this stream has been up to date. Until then its events come from the history, and may be many. */
   isLive = false;
@@ -45,18 +47,18 @@ export class BudgetClaim implements Holder, ResponseReader {
   #baseBytes: number;
   #slot: PoolHold | undefined = undefined;
   #state: HoldState = 'working';
-  /** The name under which the claim has unread bytes or waits for room. */
+  /** The caller's account name in UnreadResponses, while this reservation has unread bytes or waits to send. */
   #reader: string | undefined = undefined;
   #unreadBytes = 0;
   #awaitsRoom = false;
   #parent: BudgetClaim | undefined = undefined;
   #parts = 0;
-  /** Milliseconds by which progress has put off the deadline of the current message. */
+  /** Milliseconds by which received bytes have extended the deadline of the current message. */
   #earnedMs = 0;
   #pins = 0;
   #isOver = false;
 
-  /** Returns the reason instead if there is no room for `baseBytes`. */
+  /** Reserves `baseBytes`, or returns the reason for the refusal if they do not fit. */
   static open(terms: ClaimTerms, baseBytes: number, claimant: BudgetClaimant): BudgetClaim | string {
     const claim = new BudgetClaim(terms, baseBytes, claimant);
     const refusal = terms.pool.resize(claim.#memory, baseBytes);
@@ -93,7 +95,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     return this.#terms.identify?.() ?? this.#terms.who;
   }
 
-  /** Counts the claim towards the limit on requests. Returns the reason if there is no room. */
+  /** Counts the request towards the limit on concurrent requests. Returns the reason if it is refused. */
   count(): string | undefined {
     const { requests } = this.#terms.ledgers;
     if (this.#isOver) return undefined;
@@ -101,7 +103,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     return requests.resize(this.#slot, 1);
   }
 
-  /** Sets the bytes of input that are kept. If there is no room, evicts the claimant and returns false. */
+  /** Sets the number of buffered input bytes. If they do not fit, evicts the request and returns false. */
   keep(bytes: number): boolean {
     if (this.#isOver) return false;
     const refusal = this.#terms.pool.resize(this.#memory, this.#baseBytes + bytes);
@@ -110,28 +112,28 @@ export class BudgetClaim implements Holder, ResponseReader {
   }
 
   /**
-   * Whether a stream should take room that merely makes it faster: its caller stays within half of the pool, or a quarter stays free. What
-   * others hold must not decide alone, because slow renewals cost leases.
+   * Whether a stream should reserve memory that merely makes it faster: its caller stays within half of the pool, or a quarter stays free.
+   * Other callers' usage alone must not decide, because leases expire if renewals are slow.
    */
   hasSpareRoom(bytes: number): boolean {
     const { used, limit } = this.#terms.pool;
     return 2 * ((this.#memory.account?.used ?? 0) + bytes) <= limit || 4 * (used + bytes) <= 3 * limit;
   }
 
-  /** Adds the bytes that a handler derives from its requests, or takes them back. Returns the reason if there is no room. */
+  /** Reserves bytes that a handler allocates for its requests, or releases them if negative. Returns the reason if they do not fit. */
   add(bytes: number): string | undefined {
     const refusal = this.#terms.pool.resize(this.#memory, this.#memory.amount + bytes);
     if (refusal === undefined) this.#baseBytes += bytes;
     return refusal;
   }
 
-  /** Counts the claim among its caller's watches, which must leave room for that caller's other requests. */
+  /** Moves the reservation to its caller's account for watches, which must leave capacity for that caller's other requests. */
   markForWatch(): void {
     this.#terms.pool.recheck(this.#memory);
     this.#terms.pool.markForWatch(this.#memory);
   }
 
-  /** Each entry into `waiting` starts the deadline of a message. */
+  /** Sets the state. Entering `waiting` restarts the receive timeout. */
   enter(state: HoldState): void {
     this.#state = state;
     this.#earnedMs = 0;
@@ -139,7 +141,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     if (state === 'waiting') this.#terms.ledgers.watchTime();
   }
 
-  /** Reports bytes of an unfinished message. They put off its deadline, but a slow message is still the first to be evicted. */
+  /** Reports bytes of an unfinished message. They extend its deadline, but a slow message is still the first to be evicted. */
   progress(bytes: number): void {
     this.#earnedMs = Math.min(this.#earnedMs + bytes / RATE_MIN, performance.now() - this.#memory.sinceMs);
   }
@@ -169,7 +171,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     if (this.#isOver) return;
     let state = this.#state;
     if (state === 'working' && this.#terms.isExpendable === true) state = 'standing';
-    // The client decides how long an unread response lasts.
+    // A request with an unread response is evictable, because the client could keep it open forever.
     if (state === 'working' && this.#reader !== undefined && this.#baseBytes > 0) state = 'standing';
     // A stream loses its watches one by one, and so is not evicted while it has any.
     if (state === 'standing' && this.#parts > 0) state = 'working';
@@ -177,7 +179,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     this.#slot?.enter(state);
   }
 
-  /** Claims a lasting part of a stream, such as a watch, which can be refused or evicted alone. */
+  /** Reserves memory for a long-lived part of a stream, such as a watch, which can be refused or evicted alone. */
   part(bytes: number, claimant: BudgetClaimant): BudgetClaim | string {
     const { ledgers, pool } = this.#terms;
     this.markForWatch();
@@ -217,7 +219,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     return this.isLive && this.#unreadBytes === 0 ? 'events' : 'any';
   }
 
-  /** Calls `then` once, unless the claim is released first. Replaces an earlier callback. */
+  /** Calls `then` once when a response may be built, unless the reservation is released first. Replaces an earlier callback. */
   whenRoom(then: () => void): void {
     this.#awaitsRoom = true;
     this.#terms.ledgers.unread.wait(this.#beginReading(), this, () => {
@@ -252,7 +254,7 @@ export class BudgetClaim implements Holder, ResponseReader {
     if (this.#isOver) return;
     const { ledgers, pool } = this.#terms;
     this.#isOver = true;
-    // A probe gives way even while it is pinned, so that a new one always gets in.
+    // A health probe frees its memory even while it is pinned, so that a new probe is always accepted.
     if (this.#pins === 0 || this.#isProbe) pool.release(this.#memory);
     else this.#memory.enter('working');
     if (this.#slot !== undefined) ledgers.requests.release(this.#slot);

@@ -1,12 +1,12 @@
 /**
- * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it takes
- * room back from callers that hold more than the one who asks, or else refuses (docs/internals/budget.md).
+ * Shares a limited quantity, such as bytes or connections, between callers. Anybody may take what is free. Once the pool is full, it evicts
+ * allocations of callers that hold more than the requester, or else refuses (docs/internals/budget.md).
  *
- * The watches of a caller have an account of their own, because they last while its requests pass. They give way only to other watches.
+ * The watches of a caller have an account of their own, because they outlive its requests. Only other watches evict them.
  */
 import { assert, assertionFailed } from '@quorate/common/assert';
 
-/** A caller, as far as it is proven. */
+/** The identity that usage is charged to: an authenticated user, an IP address, or the other members. */
 export interface Who {
   readonly name: string;
   /** Whether the caller lacks a login that the cluster demands. */
@@ -15,18 +15,18 @@ export interface Who {
 }
 
 /**
- * - `waiting`: the member waits for the client. Such holds are evicted first, beginning with the oldest.
- * - `standing`: lasts as long as the client likes, as a watch does. Such holds are the last resort, beginning with the newest.
+ * - `waiting`: the member waits for the client. Such allocations are evicted first, beginning with the oldest.
+ * - `standing`: lasts as long as the client likes, as a watch does. Such allocations are evicted last, beginning with the newest.
  * - `working`: the member is at work, and will finish by itself. An eviction would free nothing.
  */
 export type HoldState = 'waiting' | 'standing' | 'working';
 
 export interface Holder {
-  /** Whether other holds would end with this one. It is then evicted only if it has stalled. */
+  /** Whether evicting this allocation would end others too, like the watches of a stream. If so, it is evicted only when stalled. */
   readonly isShared: boolean;
-  /** Identifies a stranger again, because its password may have been verified meanwhile. */
+  /** Identifies an unauthenticated caller again, because its password may have been verified meanwhile. */
   identify(): Who;
-  /** Must release the hold, or make it `working` until the member has let go of it. */
+  /** Must release the allocation, or set it to `working` until the member has finished with the request. */
   evict(reason: string): void;
 }
 
@@ -36,7 +36,7 @@ export interface PoolRules {
   /** Amount that a user's account takes while it holds anything. */
   readonly userCost?: number;
   strangersMax(limit: number): number;
-  /** Names a limit for the client. */
+  /** Builds the error message for a client that exceeds `limit`. */
   refusal(limit: number, isForStrangers: boolean): string;
 }
 
@@ -44,7 +44,7 @@ export interface PoolRules {
 export const STALLED_MS = 2_000;
 const ACCOUNTS_KEPT = 64;
 
-/** A doubly linked ring, which a hold enters and leaves without an allocation. */
+/** A node of a circular doubly linked list. The links are intrusive, so insertion and removal create no objects. */
 class Link {
   older: Link = this;
   newer: Link = this;
@@ -63,7 +63,7 @@ class Account {
     this.isForWatches = isForWatches;
   }
 
-  /** Call this after the hold's amount has been taken back. */
+  /** Call this after the allocation's amount has been subtracted from `used`. */
   removeHold(): void {
     this.holds -= 1;
     if (this.holds < 0 || (this.holds === 0 && Math.abs(this.used) >= 1)) {
@@ -78,7 +78,7 @@ export class PoolHold extends Link {
   account: Account | undefined;
   amount = 0;
   state: HoldState = 'working';
-  /** Time at which the hold last became `waiting`. */
+  /** Time at which the allocation last became `waiting`. */
   sinceMs = 0;
 
   constructor(holder: Holder, account: Account) {
@@ -121,7 +121,7 @@ export class Pool {
     this.#rules = rules;
   }
 
-  /** Returns an empty hold. */
+  /** Returns an allocation with the amount 0. */
   open(who: Who, holder: Holder): PoolHold {
     const account = this.#accountOf(who, false);
     account.holds += 1;
@@ -136,7 +136,7 @@ export class Pool {
     hold.enter('working');
   }
 
-  /** Books the hold to another account. */
+  /** Moves the allocation to another account. */
   move(hold: PoolHold, who: Who, isForWatches = false): void {
     const { amount, account } = hold;
     if (account === undefined || (account.who.name === who.name && account.isForWatches === isForWatches)) return;
@@ -148,19 +148,19 @@ export class Pool {
     hold.enter(hold.state);
   }
 
-  /** A stranger's hold stays where it is, because it must give way to a login. */
+  /** Moves the allocation to its caller's account for watches. An unauthenticated caller's is not moved, so that a login can evict it. */
   markForWatch(hold: PoolHold): void {
     if (hold.account?.who.isStranger === false) this.move(hold, hold.account.who, true);
   }
 
-  /** Adds to the hold if that much is free, whoever asks. */
+  /** Grows the allocation if `more` is free, without evictions or limits per caller. */
   takeIfFree(hold: PoolHold, more: number): boolean {
     const isFree = this.used + more <= this.limit;
     if (isFree) this.#add(hold, more);
     return isFree;
   }
 
-  /** Sets the hold's amount. Returns the reason if there is no room. */
+  /** Sets the allocation's amount. Returns the reason if it does not fit. */
   resize(hold: PoolHold, amount: number): string | undefined {
     const more = amount - hold.amount;
     if (more > 0 && !this.#fits(hold, more) && !this.#makeRoom(hold, more)) {
@@ -173,7 +173,7 @@ export class Pool {
     return undefined;
   }
 
-  /** Moves a stranger's hold to its user, if the login has been verified by now. Returns whether it has. */
+  /** Moves an unauthenticated caller's allocation to its user, if the login has been verified by now. Returns whether it has. */
   recheck(hold: PoolHold): boolean {
     if (hold.account?.who.isStranger !== true) return false;
     const who = hold.holder.identify();
@@ -181,7 +181,7 @@ export class Pool {
     return !who.isStranger;
   }
 
-  /** Returns the holds that have been `waiting` since `timeMs` or longer. */
+  /** Returns the allocations that have been `waiting` since `timeMs` or longer. */
   waitingSince(timeMs: number): readonly PoolHold[] {
     const found: PoolHold[] = [];
     for (const { waiting } of this.#accounts.values()) {
@@ -211,7 +211,7 @@ export class Pool {
     const stalledMs = performance.now() - STALLED_MS;
     let leaving = 0;
     while (!this.#fits(hold, more)) {
-      // Victims that free their room later must not cost the others theirs as well.
+      // Evicted requests may free their memory only later. Count it as free now, so that no more are evicted than necessary.
       if (this.#fits(hold, more - leaving)) return this.#fitsHeadroom(account, more);
       const isCapped = this.#isCapped(hold, more);
       const rivals = this.#rivalsOf(account, more, isCapped);
@@ -221,12 +221,12 @@ export class Pool {
         2 * (account.used + more);
       const mayExceed = (isSmall || hold.holder.isShared) && this.#fitsHeadroom(account, more);
       if (victim === undefined && !isCapped && mayExceed) return true;
-      // A pool that is mostly full of requests will have room again, so no watch need end.
+      // A pool that is mostly full of requests will soon have capacity again, so no watch is evicted.
       const mayEndWatch = account.isForWatches && 2 * this.#usedByWatches > this.limit;
       victim ??= firstOf(rivals, (rival) =>
         rival.isForWatches && !mayEndWatch ? undefined : evictableOf(rival, hold),
       );
-      // Strangers behind one address cannot be told apart. The oldest gives way, so that a login always gets in.
+      // Unauthenticated callers at one address are indistinguishable. Evict the oldest request, so that a login is always accepted.
       victim ??= account.who.isStranger ? evictableOf(account, hold) : stalledOf(account, stalledMs, hold);
       // Requests that wait for a password cannot be evicted. A flood of them must not keep out the login from another address.
       if (victim === undefined) return mayExceed;
@@ -246,7 +246,7 @@ export class Pool {
     return !isCapped && this.used + more <= factor * this.limit;
   }
 
-  /** The callers that must give way to `account`, the largest first. */
+  /** The accounts whose allocations may be evicted for `account`, the largest first. */
   #rivalsOf(account: Account, more: number, isCapped: boolean): readonly Account[] {
     const areStrangersOver = !account.who.isStranger && this.#usedByStrangers > this.#rules.strangersMax(this.limit);
     const rivals: Account[] = [];

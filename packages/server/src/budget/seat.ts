@@ -1,6 +1,6 @@
 /**
- * A connection's place among the connections of a member. Nobody knows whose connection it is until its first request. So a connection
- * that finds no free seat enters a small lobby for a few seconds, where it can probe, log in, or show whose share it belongs to.
+ * One connection's slot under the member's connection limit. The caller is unknown until the first request. So a connection that finds no
+ * free slot enters a small overflow queue for a few seconds, where it can send a health probe, log in, or identify its caller.
  */
 import type { ClaimTerms } from './claim.js';
 import type { Holder, Pool, PoolHold, Who } from './pool.js';
@@ -8,7 +8,7 @@ import type { Holder, Pool, PoolHold, Who } from './pool.js';
 const LOBBY_SEATS = 100;
 const LOBBY_MS = 3_000;
 
-/** The connections without a seat, the oldest first. */
+/** The connections without a slot, the oldest first. */
 export type Lobby = Map<Seat, NodeJS.Timeout>;
 
 export class Seat implements Holder {
@@ -36,7 +36,7 @@ export class Seat implements Holder {
     return this.#identify?.() ?? this.#who;
   }
 
-  /** Books the connection to the sender of a request. Returns the reason if that caller gets no seat. */
+  /** Charges the connection to the sender of a request. Returns the reason if that caller gets no slot. */
   use({ who, identify, isBulky }: Pick<ClaimTerms, 'who' | 'identify' | 'isBulky'>): string | undefined {
     if (this.#who.isStranger && isBulky !== true) this.#identify = identify ?? this.#identify;
     if (!who.isStranger && who.name !== this.#who.name) {

@@ -4,8 +4,8 @@ import type { Writable } from 'node:stream';
 export const SLICE_BYTES: number = 64 * 1024;
 
 /**
- * Calls `moved` at first and whenever the client has taken a slice, and leaves the last slice to `finish`. All of `bytes` stays in memory
- * until then. Stops in silence if the connection closes.
+ * Calls `onProgress` at first and whenever the client has taken a slice, and leaves the last slice to `finish`. All of `bytes` stays in
+ * memory until then. Stops silently if the connection closes.
  */
 export function writeInSlices(
   target: Writable,
@@ -16,7 +16,7 @@ export function writeInSlices(
   const writeFrom = (at: number): void => {
     const end = at + SLICE_BYTES;
     moved();
-    // The copy lets go of the slices that have left.
+    // Copy the last slice, so that the rest of the buffer can be garbage-collected.
     if (end >= bytes.length) finish(Buffer.from(bytes.subarray(at)));
     else target.write(bytes.subarray(at, end), (error) => void (error || target.destroyed || writeFrom(end)));
   };

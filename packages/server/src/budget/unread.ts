@@ -2,7 +2,7 @@
  * Shares the memory for responses that clients have not read yet. A response cannot be refused as a request can, so a caller above its
  * share waits before its next response is built, and loses the responses that it has stopped reading.
  *
- * Responses that are likely to leave at once may exceed the share, so that slow connections do not hold up the caller's other ones.
+ * Responses that are likely to be sent at once may exceed the share, so that slow connections do not hold up the caller's other ones.
  */
 import { assertionFailed } from '@quorate/common/assert';
 import { STALLED_MS } from './pool.js';
@@ -10,7 +10,7 @@ import { STALLED_MS } from './pool.js';
 /** What a reader would send next: a `small` response, the `events` of a live stream without a backlog, or `any` response. */
 export type Weight = 'small' | 'events' | 'any';
 
-/** The multiple of its share up to which a caller may send each weight. */
+/** A caller may send each kind of response while its unread bytes are within this multiple of its share. */
 const LEEWAY: Readonly<Record<Weight, number>> = { small: 2, events: 1.5, any: 1 };
 const WEIGHTS = Object.keys(LEEWAY) as readonly Weight[];
 export const SMALL_BYTES: number = 16 * 1024;
@@ -32,7 +32,7 @@ interface Account {
   /** The part of `bytes` in backlogs below LARGE_BYTES. */
   lesserBytes: number;
   readonly backlogs: Map<ResponseReader, Backlog>;
-  /** The lines that exist are not empty. */
+  /** The readers that wait to send, in one queue for each kind of response. Empty queues are deleted. */
   readonly waiting: Map<Weight, Map<ResponseReader, () => void>>;
 }
 
@@ -80,11 +80,11 @@ export class Unread {
     return (this.#accounts.get(name)?.bytes ?? 0) <= this.#share * LEEWAY[weight];
   }
 
-  /** Calls `then` in a later turn, once the caller has room. Call this only if it has none now. */
+  /** Calls `then` asynchronously once the caller may send. Call this only if it may not send now. */
   wait(name: string, reader: ResponseReader, then: () => void): void {
     const waiting = this.#accounts.get(name)?.waiting;
     const weight = reader.weigh();
-    // A reader that waits already keeps its place.
+    // A reader that waits already keeps its position in the queue.
     if (waiting?.get(weight)?.has(reader) !== true) this.#leave(name, reader);
     waiting?.set(weight, (waiting.get(weight) ?? new Map()).set(reader, then));
   }
@@ -98,7 +98,7 @@ export class Unread {
     const account = this.#accounts.get(name) ?? { bytes: 0, lesserBytes: 0, backlogs: new Map(), waiting: new Map() };
     const backlog = account.backlogs.get(reader) ?? { bytes: 0, movedMs: performance.now() };
     const more = bytes - backlog.bytes;
-    // The responses of writes do not wait for room, so they need a bound of their own.
+    // The responses of writes do not wait for capacity, so they need a bound of their own.
     if (this.used > 2 * this.limit) {
       const [floor, held] = bytes < LARGE_BYTES ? [TINY_BYTES, account.lesserBytes] : [LARGE_BYTES, account.bytes];
       if (backlog.bytes < floor && bytes >= floor && held > 2 * this.#share) {
@@ -117,7 +117,7 @@ export class Unread {
     }
     if (account.bytes === 0 && account.waiting.size === 0) this.#accounts.delete(name);
     else this.#accounts.set(name, account);
-    // A stream that has lost its backlog may belong in a faster line now.
+    // A stream whose backlog has drained may now belong in a queue with a higher priority.
     const then = bytes === 0 ? account.waiting.get('any')?.get(reader) : undefined;
     if (then !== undefined) this.wait(name, reader, then);
     if (more < 0 && account.waiting.size > 0) this.#serveSoon();

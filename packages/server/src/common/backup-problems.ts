@@ -22,7 +22,7 @@ export function backupProblems(views: readonly View[]): readonly Problem[] {
   return [...new Map(problems.map((one) => [`${one.title} ${one.remedy}`, one])).values()];
 }
 
-/** Whether a problem only says that `if-empty` found no backup. A sound cluster says so after its first start. */
+/** Whether a problem only says that `if-empty` found no backup. A healthy cluster says so after its first start. */
 export function isFirstStart({ remedy }: Problem): boolean {
   return remedy.startsWith('nothing was restored');
 }
@@ -48,7 +48,7 @@ export function withoutPlace(backup: BackupStatus): BackupStatus {
 
 function pendingText({ state, pendingMs }: BackupStatus): string {
   if (pendingMs > 0) return `${Math.ceil(pendingMs / 1000)} s of writes wait`;
-  // Operators take the other phrase to mean that a restore would work.
+  // Say "all writes are uploaded" only in the state `ok`, because operators take it to mean that a restore would work.
   return state === 'ok' ? 'all writes are uploaded' : state;
 }
 

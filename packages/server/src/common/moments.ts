@@ -1,4 +1,4 @@
-/** Finds the revision of a time, for the HTTP API and the web page. */
+/** Finds the revision that was current at a wall-clock time, for the HTTP API and the web page. */
 
 import { AHEAD_MS_MAX } from '@quorate/core';
 import type { MemberStatus } from '@quorate/replica';
@@ -27,13 +27,13 @@ export function momentAt(
     return { error: 'no-dates', message };
   }
   const revision = dates.revisionAt(dateMs, latest);
-  // Dates never go back, so a clock that was ahead has also dated the changes after its correction.
+  // Revision timestamps never decrease, so a clock that was ahead also affects the changes made after its correction.
   const nextMs = revision === undefined ? earliestMs : revision < latest ? dates.dateOf(revision + 1) : undefined;
   if (nextMs !== undefined && nextMs > Date.now() + AHEAD_MS_MAX) {
     const message = `changes are dated ${new Date(nextMs).toISOString()}, which is in the future, so a member's clock is or was wrong`;
     return { error: 'wrong-clock', message };
   }
-  // The next change may then be older than its date, and so belong to the time before `dateMs`.
+  // If the next change's timestamp is suspect, the change may be older than it says, and so precede `dateMs`.
   const doubt = revision === undefined || nextMs === undefined ? undefined : dates.doubtOf(nextMs);
   if (doubt !== undefined) {
     const [from, until] = [doubt.from, doubt.until].map((second) => new Date(1000 * second).toISOString());

@@ -37,7 +37,7 @@ export function alarmProblems(
   );
 }
 
-/** `givesWay` is the reason that `/readyz` gives. */
+/** Reports the members that refuse clients because of a second cluster. `givesWay` is the reason from the member's `/readyz`. */
 export function givingWayProblems(
   views: readonly { readonly name: string; readonly givesWay?: string | undefined }[],
 ): readonly Problem[] {
@@ -77,8 +77,8 @@ export function lagOf(appliedIndex: number, views: readonly Pick<MemberStatus, '
 export type MemberLogEnd = Pick<MemberStatus, 'name' | 'lastTerm' | 'lastIndex' | 'appliedIndex'>;
 
 /**
- * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be told. Terms come first, as
- * in an election: a deposed leader may have the longest log, full of entries that were never committed.
+ * Returns the member whose log has every acknowledged write that any of them has, or undefined if that cannot be determined. Terms come
+ * first, as in an election: a deposed leader may have the longest log, full of entries that were never committed.
  */
 export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]): View | undefined {
   if (views.length > 1 && views.some(({ lastTerm }) => lastTerm === undefined)) return undefined;
@@ -90,7 +90,7 @@ export function bestSurvivor<View extends MemberLogEnd>(views: readonly View[]):
   )[0];
 }
 
-/** `refusing` names a member that responded with an error. */
+/** Returns advice on which member to keep after a lost majority. `refusing` names a member that responded with an error. */
 export function survivorRemark(best: MemberLogEnd | undefined, refusing: string | undefined): string {
   if (refusing !== undefined) {
     return `the member to keep cannot be named, because ${refusing} runs but does not report its log, which may be the newest (docs/operating/emergencies/lost-majority.md)`;

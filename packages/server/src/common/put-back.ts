@@ -1,4 +1,4 @@
-/** The one rule for the keys that `quorate undo` and the page's Put back leave alone. Jobs' delays are the exception: see dueMsOf(). */
+/** Decides which keys `quorate undo` and the web page's "Put back" action skip. Jobs' delays have their own rule: see dueMsOf(). */
 
 /** The prefix of the records of schedules, rate limits and `once`. */
 const RECIPES = 'quorate/';

@@ -1,11 +1,11 @@
-/** Measures a read of a recipe's records before anything is copied, because any client decides what is below a name. */
+/** Limits the size of a read of a recipe's keys, such as a queue's, before anything is copied. Any client can write under that prefix. */
 import { StoreError } from '@quorate/api';
 import type { ServedDoor } from '@quorate/replica';
 import { nextSlice, type Operation } from '@quorate/store';
 
-/** Most keys in one read. The largest read of a sound queue has three keys for each of 2,000 jobs, and its workers. */
+/** Most keys in one read. The largest read of a healthy queue has three keys for each of 2,000 jobs, and its workers. */
 const KEYS_MAX = 20_000;
-/** Most bytes that the keys of one read have on average, and beyond that in all. A key is copied several times, also as text. */
+/** Maximum average key size in one read. The total may exceed it by LONG_KEYS_BYTES_MAX. A key is copied several times, also as text. */
 const KEY_BYTES_MAX = 1024;
 const LONG_KEYS_BYTES_MAX = 64 * 1024;
 
@@ -19,7 +19,7 @@ export function readLimitOf(door: Pick<ServedDoor, 'store'>, bytesMax: number): 
       // A sorted read looks at its whole range, whatever its limit.
       const limit = operation.sortTarget === 'key' ? operation.limit : 0;
       const walk = door.store().walkRange({ ...operation, limit, sortOrder: 'none', sortTarget: 'key' });
-      // The read itself reports an error.
+      // The range is invalid. Leave the error to the actual read.
       if ('kind' in walk) return;
       while (!walk.isDone) {
         for (const { key, value } of nextSlice(walk)) {

@@ -22,7 +22,7 @@ export interface BackupConfig {
 }
 
 export interface AwsVariables {
-  /** Amazon's variables in the env file and the settings file. @internal */
+  /** The AWS_* variables in the env file and the settings file. @internal */
   readonly awsVariables?: Readonly<Record<string, string>>;
 }
 
@@ -39,7 +39,7 @@ const keep: Kind<number> = {
 };
 
 const word = text('a value without spaces or quotes', /^[^\s"']+$/);
-/** A key is refused, because the settings are printed before any file is read. */
+/** Rejects a value that looks like the encryption key itself, because the settings are printed before any file is read. */
 const file = text('the path of a file, not its content', /^(?!["'\s]|(?:[\da-fA-F]{64}|[\w+/-]{43}=)\s*$)\P{Cc}+$/u);
 
 export const backupSettings: { readonly [K in keyof BackupConfig]: Setting<NonNullable<BackupConfig[K]>> } = {

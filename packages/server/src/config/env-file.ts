@@ -26,7 +26,7 @@ const ALLOWED = 'NAME=value, NAME="value", a comment that begins with #, or noth
 const ASSIGNMENT = /^\s*(?:export\s+)?([A-Za-z_][\w.-]*)\s*=\s*(.*)$/;
 /** Matches a quoted value, which may span lines, and an optional trailing comment. */
 const QUOTED = /^(["'`])((?:(?!\1)[^])*)\1[^\S\n]*(#.*)?(?:\n|$)/;
-/** Matches the rest of a line behind a character that some editors show as a line end, or that reveals another encoding. */
+/** Matches the rest of a line after a character that some editors show as a line end, or that reveals another encoding. */
 const BEHIND_ODD_END = /[\0\v\f\x85\u2028\u2029][^]*/;
 const OURS = /^(?:SERVER|ROUTER|SERVICE|QUORATE)_/i;
 
@@ -115,7 +115,9 @@ function problemOf({ name, value: { readings }, isQuoted, lineCount }: Assignmen
   return swallowed && `${valueOf(name)} ${holdsAssignment(swallowed)}`;
 }
 
-/** Another program's variable cannot be told from a part of a path or a password, so it gets only a warning. */
+/**
+ * Whether an unquoted value seems to contain another program's NAME=. That could be part of a path or password, so it is only a warning.
+ */
 function mayBeJoined({ name, value, isQuoted }: Assignment): boolean {
   return !isQuoted && settingOf(name) !== undefined && /[\s;][A-Z][A-Z\d_]+=/.test(value.readings.at(-1) ?? '');
 }

@@ -1,9 +1,9 @@
 /**
- * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables,
- * env file, defaults. File access is injected, so tests need no real files.
+ * Parses the settings and reports all errors together. Precedence, highest first: flags, QUORATE_SETTINGS_FILE, environment variables, env
+ * file, defaults. File access is injected, so tests need no real files.
  *
- * A message names the setting and its place, but never the text, because a mistake can put a secret into any setting. Only readValue() sees
- * a text before it is known to be valid, and it returns fixed words.
+ * A message names the setting and its source, but never the text, because a mistake can put a secret into any setting. Only readValue()
+ * sees a text before it is known to be valid, and it returns fixed messages.
  */
 
 import { messageOf } from '@quorate/api/common';
@@ -148,7 +148,9 @@ export function parseConfig(sources: ConfigSources): ConfigResult {
   };
 }
 
-/** Drops the image's peer address unless another setting asks for a cluster, so that a member can run alone in the image too. */
+/**
+ * Drops the Docker image's default peer address unless another setting asks for a cluster, so that a member can run alone in the image too.
+ */
 function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSources {
   const { variable } = settings.raftAddress;
   const isImage = [variable, settings.raftStoreDir.variable].every(
@@ -160,7 +162,7 @@ function withoutUnusedPeerDefault(sources: ConfigSources, file: Files): ConfigSo
   return keys.some((key) => find(settings[key].name, sources.flags[key], without, file)) ? sources : without;
 }
 
-/** Reports a secret that looks like a placeholder, and returns whether no new secret may be made of it. */
+/** Reports a secret that looks like a placeholder, and returns whether it must be refused as a new secret. */
 function isUnexpanded(name: string, found: Found, { errors, warnings }: Problems): boolean {
   const matches = (pattern: RegExp): boolean => found.readings.some((text) => pattern.test(text));
   const place = `${name} (${placeOf(found)})`;
@@ -181,7 +183,7 @@ export function parseSettings(
 ): Problems & { readonly config: Partial<Config> } {
   const problems: Problems = { errors: [], warnings: [] };
   const file = readFiles(sources, problems);
-  // A settings file that is named wrongly must not count as no file.
+  // Always validate `settingsFile`, so that an invalid path is an error instead of being ignored.
   const config = valuesOf([...new Set(['settingsFile', ...keys] as const)], sources, file, problems);
   return { ...problems, config: { ...config, ...awsVariablesIn(file) } };
 }
@@ -257,13 +259,13 @@ function awsVariablesIn({ values, overriding }: Files): AwsVariables {
 
 function readFiles(sources: ConfigSources, problems: Problems): Files {
   const file = readEnvFile(sources, '--env-file', problems);
-  // An image's default is there to be overridden.
+  // Overriding a default of the Docker image is normal, and gets no warning.
   const typed = (name: string): string | undefined =>
     sources.env[name] === IMAGE_DEFAULTS[name] ? undefined : sources.env[name];
   problems.warnings.push(...differingSpellings('environment', typed));
   const joined = joinedVariables(sources.env);
   problems.errors.push(...joined);
-  // The name of the settings file may be one of those, and an error would show it.
+  // Stop here: the settings file's path may have swallowed a secret's assignment, and an error about the file would print it.
   if (joined.length > 0) return file;
   const { name } = settings.settingsFile;
   const found = find(name, sources.flags.settingsFile, sources, file);
@@ -303,7 +305,7 @@ function readEnvFile(
     return { path, values: new Map() };
   }
   const { values: written, errors: wrongLines, warnings: oddLines } = parseEnvFile(content);
-  // A failed `command > file` leaves nothing at all. A file with only comments is what the chart ships.
+  // Warn of an empty file, which a failed `command > file` leaves. A file with only comments is fine: the Helm chart ships one.
   if (content.trim() === '' && sources.envFile !== undefined && path !== '/dev/null')
     warnings.push(`${label} ${path} holds no setting, so it turns on neither users nor TLS`);
   for (const problem of wrongLines) errors.push(`${path} ${problem}`);
@@ -338,7 +340,7 @@ function isTyped(name: string): boolean {
   return !/_SERVICE_(?:HOST|PORT(?:_\w+)?)$|_PORT(?:_\d+_(?:TCP|UDP|SCTP)(?:_(?:PROTO|PORT|ADDR))?)?$/.test(name);
 }
 
-/** A variable of the environment has no line, so the warning must show its name. */
+/** Reports unknown environment variables. They have no line number, so the warning must show the name. */
 function reportUnknown(names: readonly string[], { errors, warnings }: Problems): void {
   for (const name of names.filter((one) => !VARIABLES.includes(one))) {
     const glued = gluedSecretIn(name);
@@ -351,7 +353,7 @@ function isMisspelt(name: string): string {
   return `${name} is not set, but a variable with almost that name is: correct that name, or remove the variable`;
 }
 
-/** Reports a protecting setting that is not set, although another program's variable or a misspelt name holds it. */
+/** Reports a security setting that is not set, although another program's variable or a misspelt name holds it. */
 function reportLost(sources: ConfigSources, file: Files, { errors, warnings }: Problems): void {
   const { env, flags } = sources;
   const flagged = new Map(settingKeys.map((key) => [settings[key].name, flags[key]]));
@@ -398,7 +400,9 @@ function isVerbatim(key: SettingKey, { secret, kind }: Setting<unknown>, text: s
   return secret && ((key === 'rootPassword' && kind.parse(text) !== undefined) || isHashWord(text.trimStart()));
 }
 
-/** Reports a protecting setting that is written but has no value, because the member would then lack the protection that its operator expects. */
+/**
+ * Reports a security setting that is written but has no value, because the member would then lack the protection that its operator expects.
+ */
 function reportEmpty(
   setting: Setting<unknown>,
   sources: ConfigSources,
@@ -428,7 +432,8 @@ function findValue(
   const given = find(name, sources.flags[key], sources, file, (text) => isVerbatim(key, setting, text));
   const older = given?.origin === 'environment' && given.variable !== name ? findIn(file, name) : undefined;
   if (given !== undefined && older?.variable === name && older.readings.at(-1) !== given.readings.at(-1)) {
-    // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The member of its env file must not start empty.
+    // A script may export a QUORATE_DATA_DIR of its own, which releases up to 0.10.0 ignored. The env file's older variable then wins, so
+    // that its member does not start with an empty directory.
     const isMeant =
       given.readings[0] === IMAGE_DEFAULTS[setting.variable] || usedReading(key, given, earlier, sources) !== undefined;
     const [used, unused] = isMeant ? [given, older] : [older, given];
@@ -462,7 +467,7 @@ function find(
   if (flag !== undefined) return { readings: [flag], origin: `flag --${FLAGS.get(name)}` };
   const plain = PLAIN_NAMES.get(name) ?? name;
   if (file.overriding?.values.has(name) || file.overriding?.values.has(plain)) return findIn(file.overriding, name);
-  // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` takes back the image's default.
+  // The older variable wins even if it is empty, because `docker run -e SERVICE_RAFT_STORE_DIR=` clears the image's default.
   const variable = sources.env[name] === undefined ? plain : name;
   const text = sources.env[variable] ?? '';
   const line = withoutFileMarks(text);
@@ -520,7 +525,7 @@ const PROBLEMS = {
   unwrapped: () => ': quotes, comments and spaces around the value do not belong to it, and are left out',
 } satisfies Record<string, (setting: Setting<unknown>) => string>;
 
-/** A problem beside a value is a warning. */
+/** Parses a value. A `problem` is a warning if a `value` is returned too, and otherwise an error. */
 function readValue<T>(
   { kind }: Setting<T>,
   { readings, origin, line }: Found,

@@ -55,10 +55,16 @@ function distinct(readings: readonly string[]): readonly string[] {
 
 /** A variable that a shell or Compose should have expanded. As a secret, it is known to everybody who has the template. */
 export const REFERENCE: RegExp = /^["']?\$(?:\{[A-Za-z_]\w*(?::?[-?].*)?\}|\([A-Za-z_]\w*\)|[A-Z_]{6,})["']?$/;
-/** A command or any other placeholder. A running cluster may have such a secret, so the text is refused only where it would create one. */
+/**
+ * Matches an unexpanded command substitution or template placeholder. A running cluster may have such a secret, so the text is refused only
+ * where it would create one.
+ */
 export const PLACEHOLDER: RegExp =
   /^["']?(?:\$\(.+\)|`.+`|\$\{.+\}|\{\{.+\}\}|\$[A-Z][A-Z\d]*_[A-Z\d_]+|\$[a-z][a-z\d]*(?:_[a-z]+)+|%[A-Z]\w*_\w+%)["']?$/;
-/** A manual's blank, such as `<your-password>`. Released setups bootstrap with such a secret, so it only causes a warning. */
+/**
+ * Matches a placeholder copied from documentation, such as `<your-password>`. Released setups bootstrap with such a secret, so it only
+ * causes a warning.
+ */
 export const BLANK: RegExp = /^["']?<[A-Za-z][\w .-]*>["']?$/;
 
 export function looksUnexpanded(name: string): string {

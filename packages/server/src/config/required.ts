@@ -1,6 +1,6 @@
 /**
  * Decides which settings a member must have. A member without a peer address, join addresses and a bootstrap setting runs alone, like an
- * embedded store. Any other member needs a peer address, and a way into a cluster.
+ * embedded store. Any other member needs a peer address, and a bootstrap or join setting.
  */
 import { type SettingKey, settingKeys, settings } from './settings.js';
 import { VARIABLES } from './variables.js';

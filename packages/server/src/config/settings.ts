@@ -90,7 +90,7 @@ export interface Config
   readonly origins: readonly string[];
   /** Host names under which clients reach the server. For the default, see listen/own-hosts.ts. */
   readonly hosts: readonly string[] | undefined;
-  /** 0 turns this threshold off, and likewise the next. */
+  /** Duration above which a request is logged as slow. 0 turns it off, as for `slowApplyMs`. */
   readonly slowRequestMs?: number;
   readonly slowApplyMs?: number;
   readonly diskTimeoutMs?: number;

@@ -24,7 +24,7 @@ const HEAD_BYTES = 4;
 const LINE_BYTES_MAX = 400_000_000;
 const SAVE_AS_UTF8 = 'save the file as UTF-8';
 
-/** Packed files, by their first bytes in hexadecimal. */
+/** Archives and compressed files, by their first bytes in hexadecimal. */
 const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^1f8b/, 'is compressed with gzip: unpack it first'],
   [/^28b52ffd/, 'is compressed with zstd: unpack it first'],
@@ -33,10 +33,10 @@ const PACKED: readonly (readonly [head: RegExp, problem: string])[] = [
   [/^504b0304/, 'is a zip archive or an office document: unpack it, or save it as text'],
   [/^.{514}7573746172(?:00|202000)/, 'is a tar archive: unpack it first'],
 ];
-/** Bytes at the start of a file that reveal how it is packed. */
+/** Bytes at the start of a file that reveal its archive or compression format. */
 const PACKING_BYTES = 265;
 
-/** Returns the end of a sentence that says how a file is packed, or undefined if it is not. */
+/** Returns the end of an error message if the file is an archive or compressed, and otherwise undefined. */
 export function packingOf(head: Buffer): string | undefined {
   const hex = head.toString('hex', 0, PACKING_BYTES);
   return PACKED.find(([pattern]) => pattern.test(hex))?.[1];

@@ -26,7 +26,7 @@ export interface TlsConfig {
   readonly joinTokenProof: 'required' | 'optional';
 }
 
-/** PEM, also in base64, is refused, because the error about a missing file would show the key. */
+/** Matches a path, but not PEM content (plain or base64), because the error about a missing file would print the key. */
 const PATH = /^(?!(["'`]).*\1$|.*-----BEGIN |LS0tLS1CRUdJT)\P{Cc}+$/u;
 const file = text('the path of a file, without quotes around it', PATH);
 const TOKEN = /^[!-~]{16,256}$/;

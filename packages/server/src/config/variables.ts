@@ -1,6 +1,6 @@
 /**
- * Knows the names of the settings' variables, and recognizes one that a lost line end or a lost `=` has made part of something else.
- * Every name that these functions return comes from the table of settings, so a message may show it.
+ * Lists the settings' environment variables, and detects typos such as a missing line break or `=`. Every name that these functions return
+ * comes from the table of settings, so a message may show it.
  */
 import { editDistance, nearest } from '@quorate/api/common';
 import { OTHER_VARIABLES, type Setting, settingKeys, settings } from './settings.js';
@@ -10,7 +10,7 @@ export function variablesOf({ name, secret }: Pick<Setting<unknown>, 'name' | 's
   return secret ? [name, `${name}_FILE`] : [name];
 }
 
-/** The variable that is named after the flag, by the older variable of the same setting. */
+/** Maps a setting's older variable (SERVER_ADDRESS) to the one named after its flag (QUORATE_LISTEN). */
 export const PLAIN_NAMES: ReadonlyMap<string, string> = new Map(
   Object.values(settings).flatMap(({ name, variable }) => (name === variable ? [] : [[name, variable]])),
 );
@@ -34,14 +34,20 @@ export const PROTECTING: readonly string[] = VARIABLES.filter((name) =>
 );
 
 const SECRETS = settingKeys.filter((key) => settings[key].secret).map((key) => settings[key].name);
-/** Shortest text behind the name of a secret that is taken for the secret, and not for a variant such as QUORATE_ROOT_PASSWORD2. */
+/**
+ * Minimum characters after a secret's variable name that count as its value with a missing `=`. Fewer may be a variant such as
+ * QUORATE_ROOT_PASSWORD2.
+ */
 const GLUED_MIN = 8;
 /** Number of letters from which a name may have two typos. Two letters turn QUORATE_TLS_DIR into a script's own QUORATE_TMP_DIR. */
 const LONG_NAME_LETTERS = 16;
 
 const OFF = /^(?:false|f|no|none|off|disabled?|0)?$/i;
 const TLS_SWITCHES = ['QUORATE_TLS_CERT_FILE', 'QUORATE_TLS_DIR', 'QUORATE_TLS_AUTO'];
-/** Guessed names for each protection, and the settings that turn it on. A script's own QUORATE_ROOT_DIR or QUORATE_JOIN_ADDR is no guess. */
+/**
+ * Wrong names that users may guess for each security feature, and the real settings that turn it on. A script's own QUORATE_ROOT_DIR or
+ * QUORATE_JOIN_ADDR must not match.
+ */
 const GUESSES: readonly (readonly [RegExp, readonly string[]])[] = [
   [/^QUORATE_(?:TLS|SSL)(?:_|$)/, TLS_SWITCHES],
   [/^QUORATE_PEER_TLS(?:_|$)/, ['QUORATE_PEER_TLS_CERT_FILE', ...TLS_SWITCHES]],
@@ -90,7 +96,7 @@ export function misspeltAs(variable: string, names: readonly string[]): string |
   return names.find((name) => name === meant);
 }
 
-/** Returns the setting that is missing if a variable that is no setting is meant to turn a protection on, and that protection is off. */
+/** If an unknown variable seems meant to turn on a security feature that is off, returns the setting that would turn it on. */
 export function protectionMeantBy(
   variable: string,
   value: string,
@@ -101,7 +107,7 @@ export function protectionMeantBy(
   return switches.some((name) => !OFF.test(textOf(name) + textOf(`${name}_FILE`))) ? undefined : switches[0];
 }
 
-/** The end of a sentence about a variable that is no setting. */
+/** Returns the end of the warning about an unknown variable. */
 export function isIgnored(variable: string): string {
   const capitals = variable.toUpperCase();
   const suggestion = VARIABLES.find((name) => capitals === `QUORATE_${name}`) ?? nearest(capitals, VARIABLES);

@@ -35,7 +35,7 @@ export interface HttpApiOptions {
   readonly metrics?: { readonly contentType: string; render(namesQueues: boolean): Promise<string> };
   /** Decides who may join the cluster. By default, anyone may join. */
   readonly admission?: Admission;
-  /** Identifies callers. Without it, every request acts as the member's owner, who has all permissions. */
+  /** Identifies callers. Without it, every request has all permissions. */
   readonly callers?: Callers;
   readonly audit?: Audit | undefined;
   readonly requestLimits?: RequestLimits | undefined;
@@ -264,7 +264,10 @@ export class HttpApi implements RequestHandler {
     return acceptsJson(request) ? this.#withoutMember() : answers.REGISTRATION_FAILED;
   }
 
-  /** A member that gives way to a second cluster adds nobody, because a cluster that grows stops giving way. */
+  /**
+   * Returns an error response if no member may be added. That includes a split brain, because a refusing cluster would serve clients
+   * again once it has grown.
+   */
   #refuseGrowth(): HttpResponse | undefined {
     if (this.#options.runsAlone === true) return answers.jsonError(400, 'invalid-argument', RUNS_ALONE);
     const { misplaced } = this.health;
@@ -320,7 +323,7 @@ async function orNotFound(response: Promise<HttpResponse | undefined>): Promise<
   return (await response) ?? answers.PAGE_NOT_FOUND;
 }
 
-/** Calls `act` with the text of a path's segment. */
+/** Percent-decodes a path segment and calls `act` with it, or responds with 400. */
 function decoded(segment: string | undefined, act: (text: string) => Answer): Answer {
   let text: string;
   try {
@@ -331,7 +334,7 @@ function decoded(segment: string | undefined, act: (text: string) => Answer): An
   return act(text);
 }
 
-/** Other members use the member's own interface, which refuses nothing. */
+/** Whether the caller has the permission `monitor`. Requests from other members use a door without permission checks, and always pass. */
 function mayMonitor(door: ServedDoor & Partial<Pick<UserDoor, 'refusalOf'>>): boolean {
   return door.refusalOf?.({ kind: 'monitor' }) === undefined;
 }

@@ -20,7 +20,7 @@ import { decodeKeySegment } from './key-path.js';
 const KEYS = '/key/';
 const DENIED: ReadonlySet<number> = new Set([401, 403, 429]);
 
-/** Receives the arguments of a change that a handler asks of the member, and makes the change. */
+/** Records the arguments of a change for the audit log, and then runs the change. */
 export type AuditNote = <Value>(change: object, make: () => Promise<Value>) => Promise<Value>;
 
 /** For each method that makes a change, a function that describes the change. Reads are undefined. */
@@ -56,7 +56,7 @@ export const CLUSTER_CHANGES: Descriptions<Required<Cluster>> = {
   check: () => ({}),
 };
 
-/** Returns the same API, which leaves each change to `around`. */
+/** Wraps the API so that every method that makes a change runs through `around`. */
 export function intercepted<Api extends object>(
   api: Api,
   descriptions: Descriptions<Required<Api>>,
@@ -109,7 +109,7 @@ export function audited(
     }
     const build = response.later;
     if (build === undefined || change !== undefined) return response;
-    // A read may lose its permission while it waits for room.
+    // A read may lose its permission while it waits for memory for its response.
     return later(() => {
       const built = build();
       record(built.status);

@@ -1,4 +1,4 @@
-/** Presents the requests of the HTTP API to admit(). docs/operating/users.md lists the permissions. */
+/** Passes HTTP API requests through admit(): rate limits, audit log, authentication and permissions (listed in docs/operating/users.md). */
 import { setTimeout as delay } from 'node:timers/promises';
 import { PasswordsBusyError } from '@quorate/io/passwords';
 import type { ServedDoor, UserDoor } from '@quorate/replica';
@@ -29,7 +29,7 @@ type Need = 'open' | 'keys' | 'user' | 'monitor' | 'root';
 
 const USER = { kind: 'user' } as const;
 const CHALLENGE = { 'www-authenticate': 'Basic realm="quorate", charset="UTF-8"' } as const;
-/** The denials that a login may overcome. */
+/** The message for each denial that gets status 401, because logging in may help. */
 const LOGIN_REASONS: Readonly<Record<string, string>> = {
   invalid: 'invalid auth token',
   unchecked: 'authentication failed, invalid user ID or password',
@@ -62,9 +62,9 @@ type Options = ServerGuards & { readonly callers?: Callers };
 export class CallerGate {
   readonly #options: Options;
   readonly #admission: Admission;
-  /** The handlers with the member's own permissions. Undefined until the member is open. */
+  /** The handlers without permission checks. Undefined until the member is open. */
   #own: Handlers | undefined;
-  /** Undefined until the member is open, and for an API without callers, whose requests all act as the member's owner. */
+  /** Undefined until the member is open, and without the option `callers`, in which case requests have all permissions. */
   #way: WayIn<Handlers> | undefined;
 
   constructor(options: Options, admission: Admission) {
@@ -129,10 +129,10 @@ export class CallerGate {
     const isOwner = way === undefined || (isMember && (need === 'user' || isJoin));
     // Members without a token or certificates ask anonymously. They must find each other before any of them can catch up.
     const mayBeMember = path === '/cluster/status' && !this.#admission.hasProof && way?.door.hasLeader() === false;
-    // Probes and other members have no limit, because an overloaded server must still answer them.
+    // Probes and other members have no limit, because an overloaded server must still respond to them.
     const isLimited = !isMember && (need !== 'open' || path.startsWith(REGISTER));
     let line: AuditedRequest | undefined;
-    // The promise turns a handler's exception into a rejection, which gets its line too.
+    // The promise turns a handler's exception into a rejection, so that it is audited too.
     const run = (handlers: Handlers | undefined, note = line?.note): Answer =>
       note === undefined ? route(handlers) : new Promise((resolve) => resolve(route(handlers?.noting(note))));
     const arrival: ArrivedRequest<Handlers, HttpResponse> = {
@@ -140,7 +140,7 @@ export class CallerGate {
       rule: { isLimited, refusalOf },
       request: need,
       way: isOwner || need === 'open' ? () => run(isOwner ? this.#own : way.handlersOf(undefined)) : way,
-      // The load names keys and users of other members, so a member whose users may be out of date must not show it.
+      // `/cluster/top` counts as `data`: it shows keys and users of other members, so a member with stale permissions must not serve it.
       purpose: mayBeMember ? undefined : need === 'user' ? 'status' : 'data',
       audit: (log) => {
         line = audited(log, this.#options.callers, sender, method, path);
@@ -148,7 +148,7 @@ export class CallerGate {
       serve: (handlers) => {
         if (!(authorization || sender.certificateName) || way?.callers.isNeeded) return run(handlers);
         // The credentials were ignored, but this member may be about to learn that authentication is enabled. A refused call had no effect,
-        // so it can be judged again under the caller's name.
+        // so it can be authorized again under the caller's name.
         return Promise.resolve(run(handlers)).then((response) =>
           response.status === 403 && way?.callers.isNeeded ? proceed(arrival) : response,
         );

@@ -76,7 +76,7 @@ export class ClusterRoutes {
     return this.#cluster.status().forces;
   }
 
-  /** `givesWay` is the reason why this member gives way to a second cluster, if it does. */
+  /** Serves `GET /cluster/status`. `givesWay` is the reason why this member refuses clients because of a second cluster, if it does. */
   status(givesWay?: string, lacksJoinAddress = false, peers?: ServedDoor['reports']): HttpResponse {
     const ids = peers?.status().members.map(({ id }) => id);
     const connectedTo = ids?.filter((id) => peers?.versionWith(id) !== undefined);

@@ -42,11 +42,13 @@ const serializableRead: Check = async (member) => {
 };
 const leaderRead = readCheck({ consistency: 'linearizable' });
 
-/** About as many probes as their part of the budget admits. */
+/** Maximum probes waiting for the leader: about as many as fit in the memory budget for probes. */
 const WAITING_MAX = 512;
 const waiting = new Set<(reason: string) => void>();
 
-/** The budget ends the oldest probe to let a new one in. The wait for the leader would still hold its request, so that wait ends too. */
+/**
+ * Reads through the leader. The memory budget evicts the oldest probe for a new one, so the oldest wait ends too, which frees its request.
+ */
 const linearizableRead: Check = (member) =>
   new Promise((resolve) => {
     const end = (reason: string | undefined): void => {
@@ -115,8 +117,8 @@ export class HealthChecks {
   #successes = 0;
   #failures = 0;
   /**
-   * The reason why this member gives way to a second cluster (split brain), for example because it runs alone while its former cluster
-   * still lists it. Normally undefined.
+   * The reason why this member refuses clients because of a second cluster (split brain), for example because it runs alone while its
+   * former cluster still lists it. Normally undefined.
    */
   misplaced: string | undefined;
   /** Whether the member would bootstrap after the loss of its disk, without asking another member. */
@@ -137,8 +139,8 @@ export class HealthChecks {
   }
 
   /**
-   * Answers `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health. Each
-   * `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
+   * Responds to `/health` with the cluster's health as this member sees it. With `?serializable=true`, reports only this member's health.
+   * Each `exclude` parameter names an alarm to ignore, as in `?exclude=NOSPACE`.
    */
   async health(life: ServerCondition, query: string): Promise<HttpResponse> {
     const parameters = new URLSearchParams(query);
@@ -177,7 +179,10 @@ export class HealthChecks {
     return this.#run('readyz', checks, life.member, query);
   }
 
-  /** The reason has no path, because probes need no user. `/livez` ignores the disk, because a restart does not cure it. */
+  /**
+   * Describes a hanging disk, without the file path, because probes need no login. `/livez` ignores the disk, because a restart does not
+   * help.
+   */
   #diskFailure(query: string): string | undefined {
     const hang = this.diskHang();
     if (hang === undefined || new URLSearchParams(query).getAll('exclude').includes('disk')) return undefined;

@@ -42,7 +42,7 @@ export function decodeStringFields<Name extends string>(
   return fields;
 }
 
-/** Names the limit if a body could not be decoded because of its many parts. */
+/** Returns an error message if the body has more objects or fields than BODY_LIMITS allows. */
 export function excessIn(body: Uint8Array | undefined): string | undefined {
   const excess = body && excessOf(asText(body), BODY_LIMITS);
   return excess instanceof TooManyPartsError ? excess.message : undefined;

@@ -34,7 +34,10 @@ const PUT_FIELDS = ['value'] as const;
 const LINEARIZABLE: ReadOptions = { consistency: 'linearizable' };
 const SERIALIZABLE: ReadOptions = { consistency: 'serializable' };
 
-/** Longest value whose response is built without a wait for room. As JSON, a value can take twelve times its bytes of the heap. */
+/**
+ * Longest value whose response is built without waiting for the memory budget. As JSON, a value can take twelve times its bytes of the
+ * heap.
+ */
 const AT_ONCE_BYTES_MAX = 1024;
 /** Maximum number of changes in a key history response. Older changes are omitted. */
 const CHANGES_MAX = 1000;
@@ -92,7 +95,7 @@ export class KeyCalls {
     }
   }
 
-  /** A conditional write judges the key's revision, and writes only if the key still has it. Otherwise it judges the new revision. */
+  /** Checks the conditions against the key's revision, and writes only if that revision is unchanged. Otherwise it retries. */
   async #putIf(key: string | Uint8Array, value: string, conditions: Preconditions): Promise<HttpResponse> {
     for (;;) {
       const modRevision = await this.#modRevisionOf(key);
@@ -155,16 +158,19 @@ export class KeyCalls {
     try {
       return (this.#stored(key)?.value.length ?? 0) > AT_ONCE_BYTES_MAX;
     } catch {
-      // This member may lack a recent permission. The read itself decides.
+      // Ignore a denial: this member may not have applied a recent grant yet. The actual read checks the permission again.
       return false;
     }
   }
 
-  /** The state may be later than the one that the request has waited for, which is just as consistent unless it is in quarantine. */
+  /**
+   * Builds the response once the memory budget allows. The store may be newer by then, which is still consistent unless the member has been
+   * quarantined meanwhile.
+   */
   #later(build: () => HttpResponse): HttpResponse {
     return answers.later(() => {
       try {
-        // A serializable read is decided at once.
+        // A serializable read calls back synchronously.
         this.#door.read('serializable', (result) => {
           if (!result.ok) throw new QuorateError(result.code, result.outcome, result.message);
         });
@@ -179,7 +185,7 @@ export class KeyCalls {
     const bytes = Buffer.from(key);
     try {
       await readable(this.#door, consistency);
-      // A refusal needs no room.
+      // An error response need not wait for the memory budget.
       if (this.#door.store().changesOf(bytes.toString('latin1'), 1).length === 0) return answers.KEY_NOT_FOUND;
       return this.#later(() => this.#changesOf(bytes));
     } catch (error) {

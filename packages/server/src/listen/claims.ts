@@ -1,4 +1,4 @@
-/** Connects sockets and HTTP requests to the budget. Every request gets its claim here, before any route sees it. */
+/** Connects sockets and HTTP requests to the memory budget. Every request gets its reservation here, before any route sees it. */
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { type Budget, COSTS } from '../budget/budget.js';
@@ -11,7 +11,7 @@ import type { HttpRequest } from './types.js';
 const PROBE = /^\/(?:metrics|health|livez|readyz)(?:[/?]|$)/;
 /** Bytes that a header's name or value takes besides its text. */
 const FIELD_BYTES = 80;
-/** A smaller backlog is part of the cost of a connection. */
+/** Unsent output below this size is covered by the connection's fixed charge. */
 const BACKLOG_BYTES_MIN = 16 * 1024;
 const SOCKET_READ_BYTES = 64 * 1024;
 
@@ -26,24 +26,24 @@ export function seatOf(socket: Socket): Seat | undefined {
   return seats.get(socket);
 }
 
-/** Undefined for a request that no member's port has accepted, as at the web page inside an application. */
+/** Returns the request's memory reservation, or undefined where there is no budget, as for the web page mounted in an application. */
 export function claimOf(incoming: IncomingMessage): BudgetClaim | undefined {
   return claims.get(incoming)?.claim;
 }
 
-/** Sets how the request tells its client of an eviction. Without a listener, the connection is closed. */
+/** Sets how the request notifies its client of an eviction. Without a listener, the connection is closed. */
 export function onEviction(incoming: IncomingMessage, listener: BudgetClaimant['evict'] | undefined): void {
   const known = claims.get(incoming);
   if (known !== undefined) known.listener = listener;
 }
 
-/** Charges what the socket has not taken yet of a response, and `queuedBytes` that wait before the socket. */
+/** Charges the response's unsent bytes to the memory budget, plus `queuedBytes` that are not written to the socket yet. */
 export function chargeUnread(outgoing: ServerResponse, queuedBytes = 0): void {
   const bytes = queuedBytes + outgoing.writableLength;
   claimOf(outgoing.req)?.setUnread(bytes < BACKLOG_BYTES_MIN ? 0 : bytes);
 }
 
-/** Ends a response with its body, and charges it until the client has read it. `moved` learns of the client's progress. */
+/** Ends a response with its body, and charges it until the client has read it. Calls `onProgress` as the client reads. */
 export function endCharged(outgoing: ServerResponse, body: string | Uint8Array, moved?: () => void): void {
   const finish = (last: string | Uint8Array): void => {
     outgoing.end(last);
@@ -98,7 +98,7 @@ class HttpClaim implements BudgetClaimant {
 export class HttpClaims {
   readonly budget: Budget;
   readonly #isMember: (request: HttpRequest) => boolean;
-  /** The seats of the open TCP connections by their two ends, which is all that a TLS socket shows of the socket below it. */
+  /** Connection slots by local and remote address. A TLS socket exposes nothing else of its underlying TCP socket. */
   readonly #byEnds = new Map<string, Seat>();
 
   constructor(budget: Budget, isMember: (request: HttpRequest) => boolean = () => false) {
@@ -122,7 +122,7 @@ export class HttpClaims {
     if (seat !== undefined) seats.set(socket, seat);
   }
 
-  /** Claims a request until its response is over. Returns the reason if there is no room. */
+  /** Reserves memory for a request until its response closes. Returns the reason if the budget refuses. */
   admit(incoming: IncomingMessage, outgoing: ServerResponse): string | undefined {
     const { socket } = incoming;
     const held = new HttpClaim(outgoing);
@@ -140,7 +140,7 @@ export class HttpClaims {
     return undefined;
   }
 
-  /** node:http keeps a request that was answered early, with all its headers, until the rest of its body has been read. */
+  /** node:http keeps a request that got an early response, with all its headers, until the rest of its body has been read. */
   #claimLeftOver(socket: Socket, incoming: IncomingMessage): void {
     const claim = BudgetClaim.empty(this.termsOf(socket, incoming), { evict: () => socket.destroy() });
     const release = (): void => {

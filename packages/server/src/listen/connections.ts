@@ -16,7 +16,7 @@ import { Pipelines } from './pipelines.js';
 import { PlainConnection, type PlainConnectionOwner } from './plain-connection.js';
 
 export interface ConnectionsOwner extends PlainConnectionOwner {
-  /** Called for each request from node:http, once all earlier requests on the same connection have been answered. */
+  /** Called for each request from node:http, once all earlier requests on the same connection have their responses. */
   onRequest(incoming: IncomingMessage, outgoing: ServerResponse): void;
   /** Called instead of onRequest() when too many requests wait on the connection. */
   onOverflow(incoming: IncomingMessage, outgoing: ServerResponse): void;
@@ -29,7 +29,7 @@ const HEADER_BYTES_MAX = 16 * 1024;
 const HEADERS_TIMEOUT_MS = 10_000;
 
 export class HttpConnections {
-  /** The node:http server. The owner must handle its `connection` event by calling serve(). */
+  /** The node:http server. HttpServer must handle its `connection` event by calling serve(). */
   readonly server: Server;
   /** Number of open connections. */
   count = 0;
@@ -57,7 +57,7 @@ export class HttpConnections {
       // appear in the Keep-Alive header, because node:http rounds that header down to whole seconds.
       keepAliveTimeout: owner.idleMs,
       noDelay: true,
-      // node:http would queue its own refusals without a bound, so they go through the pipeline.
+      // #enter() checks the Host header instead, within the pipelining limit. node:http would queue its own 400 responses without a bound.
       requireHostHeader: false,
     });
     answerHalfClosed(this.server);
@@ -80,7 +80,7 @@ export class HttpConnections {
   }
 
   /**
-   * Serves a new connection. Set `isOrdinary` to serve it with node:http only, without the fast parser or HTTP/2. If the client starts a
+   * Serves a new connection. Set `isNodeOnly` to serve it with node:http only, without the fast parser or HTTP/2. If the client starts a
    * TLS handshake, the socket is passed to `tls`.
    */
   serve(socket: Socket, isOrdinary: boolean, tls?: TlsAcceptor): void {

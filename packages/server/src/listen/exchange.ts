@@ -82,7 +82,7 @@ export class NodeExchange implements Exchange {
     this.#send(response, declaredBytesOf(this.#incoming) > this.#owner.bodyBytesMax);
   }
 
-  /** Rejects a request for which the budget has no room, and closes its connection. */
+  /** Rejects a request that exceeds the memory budget, and closes its connection. */
   turnAway(reason: string): void {
     this.#send(answers.busy(reason), true);
   }
@@ -191,9 +191,9 @@ export function ask(
   }
 }
 
-/** Builds, sends and charges a large response in one step, so that the next one sees how much room is left. */
+/** Builds, sends and charges a large response in one step, so that the next one sees how much of the memory budget is left. */
 function whenRoom(claim: BudgetClaim | undefined, send: () => void): void {
-  // The line for a turn holds a request whose client has left, but the line for room forgets it.
+  // Keep the request charged while it waits for CPU time, because that queue retains it after a disconnect. The queue for memory does not.
   const unpin = claim?.pin();
   turns.run(() => {
     unpin?.();

@@ -1,8 +1,9 @@
 /**
- * Charges the heads that node:http has begun to parse. No request exists yet, and a thousand short headers take 60 KiB of the heap.
+ * Charges incomplete HTTP headers to the memory budget while node:http parses them. No request exists yet, and a thousand short headers
+ * take 60 KiB of the heap.
  *
- * node:http has no event for this. Its parser keeps up to 31 headers outside the heap, and passes each full batch to a callback, which
- * this file wraps. An ordinary request therefore costs nothing here.
+ * node:http has no event for this. Its parser keeps up to 31 headers outside the heap, and passes each full batch to a callback, which this
+ * file wraps. An ordinary request therefore costs nothing here.
  */
 import type { IncomingMessage } from 'node:http';
 import type { Socket } from 'node:net';
@@ -23,7 +24,7 @@ interface Parser {
 const heads = new WeakMap<Socket, Head>();
 const wrapped = new WeakSet<Parser>();
 
-/** Call this once node:http serves the socket. `isBusy` tells whether a response is under way on it. */
+/** Call this once node:http serves the socket. `isBusy` returns whether a response is under way on it. */
 export function chargeHeads(socket: Socket, claims: HttpClaims, isBusy: () => boolean): void {
   const parser = parserOf(socket);
   const callback = parser?.constructor.kOnHeaders;
@@ -40,7 +41,7 @@ export function chargeHeads(socket: Socket, claims: HttpClaims, isBusy: () => bo
   };
 }
 
-/** Call this when a head is whole, because its request then gets a claim. */
+/** Call this when the headers are complete, because the request then gets its own reservation. */
 export function releaseHead(socket: Socket): void {
   heads.get(socket)?.release();
 }
@@ -93,7 +94,8 @@ class Head {
 
   evict(reason: string): void {
     const socket = this.#socket;
-    // The socket closes only at the end of this turn, in which thousands of other heads may arrive.
+    // Free the headers now. The socket closes only at the end of this event loop iteration, in which thousands of other requests may
+    // arrive.
     Object.assign(parserOf(socket) ?? {}, { _headers: [], _url: '' });
     if (socket.writable && !this.#isBusy()) {
       const { contentType, body } = busy(reason);

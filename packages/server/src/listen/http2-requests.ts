@@ -16,7 +16,7 @@ export interface Http2RequestsOptions {
   readonly serve: (socket: Socket) => void;
 }
 
-/** Number of requests that start in one event-loop turn. One read from a socket can bring thousands. */
+/** Number of requests that start in one event loop iteration. One read from a socket can bring thousands. */
 const STARTS_PER_TURN = 32;
 /** Bytes of a body that may wait for a write before the stream pauses. */
 const WAITING_BYTES_MAX = 16 * 1024;
@@ -86,7 +86,7 @@ export class Http2Requests {
 interface Head {
   readonly method: string;
   readonly path: string;
-  /** Names and values in turn. */
+  /** Alternating names and values. */
   readonly headers: string[];
 }
 
@@ -149,7 +149,10 @@ function relayResponse(response: IncomingMessage, stream: HttpStream, far: Strea
   response.on('error', () => stream.abort());
 }
 
-/** node:http destroys the connection of a request that it cannot parse, and its response is lost with it. This function repeats it. */
+/**
+ * node:http destroys the connection of a request that it cannot parse, which loses its error response. Send that status on the stream
+ * instead.
+ */
 function relayFailure(stream: HttpStream, far: StreamSocket): void {
   const error: NodeJS.ErrnoException | null = far.errored;
   const code = error?.code ?? '';

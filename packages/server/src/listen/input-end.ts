@@ -1,8 +1,8 @@
-/** Tells a request that its client has closed the sending side of the connection. */
+/** Notifies a request that its client has closed the sending side of the connection. */
 import type { Socket } from 'node:net';
 
 /**
- * Calls `listener` in a later turn, also if the input has ended already: a pipelined request may begin long after that event. Returns a
+ * Calls `listener` asynchronously, even if the input has ended already: a pipelined request may begin long after that event. Returns a
  * function that removes the listener.
  */
 export function onInputEnd(socket: Socket, listener: () => void): () => void {

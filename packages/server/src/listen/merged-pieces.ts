@@ -1,22 +1,22 @@
-/** Bounds the objects and the time that input in tiny pieces costs. */
+/** Limits the memory and CPU time that a client can consume by sending tiny chunks. */
 import type { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { Turns } from '@quorate/grpc';
 import { GatheredBytes } from './gathered-bytes.js';
 
-/** Parsing has a line of its own, so that a flood of chunks does not hold up the costly requests of gRPC. */
+/** Parsing has its own time budget and wait queue, so that a flood of chunks does not delay expensive gRPC requests. */
 const parsing = new Turns();
 
 /**
- * Spreads parsing over turns of the event loop. One read can hold ten thousand chunks, and node:http would parse the
- * reads of all connections in one turn. Call this once node:http serves the socket.
+ * Spreads parsing over iterations of the event loop. One read can hold ten thousand chunks, and node:http would parse the reads of all
+ * connections in one iteration. Call this once node:http serves the socket.
  */
 export function parseInTurns(socket: Socket): void {
   const parse = socket.listeners('data').at(-1) as (bytes: Buffer) => void;
   let isWaiting = false;
   const proceed = (): void => {
     isWaiting = false;
-    // The read parses at once, so that the line sees what it has cost.
+    // read() parses synchronously, so the time is charged before the next waiter runs.
     socket.resume().read();
   };
   // A listener for data makes node:http give up its direct path from the socket to the parser.
@@ -41,7 +41,7 @@ interface ReadHandle {
   readStop?(): void;
 }
 
-/** TLS records of all connections in one turn of the event loop. They take about 10 ms. */
+/** Maximum TLS records of all connections in one event loop iteration. They take about 10 ms. */
 const TURN_RECORDS_MAX = 2_000;
 
 function handleOf(socket: Socket): ReadHandle | undefined {
@@ -49,13 +49,13 @@ function handleOf(socket: Socket): ReadHandle | undefined {
 }
 
 /**
- * Spreads the decryption of TLS records over turns of the event loop. One read can hold thousands of them, and Node.js decrypts them all,
- * even for a paused socket. So a turn that has had its records stops the reads of every socket, before the next one gets its own.
+ * Spreads the decryption of TLS records over iterations of the event loop. One read can hold thousands of them, and Node.js decrypts them
+ * all, even for a paused socket. So once an iteration reaches its limit, all sockets stop reading before another one can add more.
  */
 export class RecordTurns {
-  /** The sockets that read again in the next turn. */
+  /** The sockets that read again in the next event loop iteration. */
   readonly #sockets = new Set<Socket>();
-  /** The sockets that have used up a turn. One of them reads again in each turn, so that the others overtake a flood. */
+  /** The sockets that exceeded an iteration's limit. Only one resumes in each iteration, so that other sockets overtake a flood. */
   readonly #line = new Set<Socket>();
   #records = 0;
   #isScheduled = false;

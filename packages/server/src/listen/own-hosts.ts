@@ -1,7 +1,7 @@
 /**
  * Checks whether a host name belongs to this server, as a defence against DNS rebinding.
  *
- * In that attack, the owner of a web page points the page's host name at a server that the visitor's machine can reach. The browser then
+ * In that attack, the owner of a web page points the page's host name at a server that the victim's machine can reach. The browser then
  * treats the server as same-origin, and only the `Host` header reveals the attack. TLS connections need no check, because the certificate
  * would not match the page's host name.
  */

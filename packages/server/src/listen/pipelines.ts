@@ -21,9 +21,9 @@ interface Waiting {
 interface Pipeline {
   isBusy: boolean;
   readonly waiting: Waiting[];
-  /** The claim for the headers and bodies of the requests that wait, which node:http keeps too. */
+  /** The memory reservation for the headers and bodies of the requests that wait, which node:http keeps too. */
   claim: BudgetClaim | undefined;
-  /** Ends the claim. An eviction does not, because the requests stay until the socket has closed. */
+  /** Releases the reserved memory. An eviction does not, because node:http keeps the requests until the socket has closed. */
   release: () => void;
   bytes: number;
 }
@@ -36,7 +36,9 @@ export class Pipelines {
     this.#claims = claims;
   }
 
-  /** Calls `begin` once all earlier requests on the connection are answered. Calls `refuse` instead if too many requests are queued. */
+  /**
+   * Calls `begin` once all earlier requests on the connection have their responses. Calls `refuse` instead if too many requests are queued.
+   */
   enter(incoming: IncomingMessage, outgoing: ServerResponse, begin: () => void, refuse: () => void): void {
     const { socket } = incoming;
     const pipeline = this.#of(socket);
@@ -62,7 +64,10 @@ export class Pipelines {
     return this.#bySocket.get(socket)?.isBusy === true;
   }
 
-  /** Closes the connection if there is no room, because no response can overtake the one that is awaited. */
+  /**
+   * Reserves memory for a queued request. If that fails, closes the connection, because an error response cannot overtake earlier
+   * responses.
+   */
   #charge(incoming: IncomingMessage, pipeline: Pipeline, bytes: number): boolean {
     const { socket } = incoming;
     if (socket.destroyed) return false;

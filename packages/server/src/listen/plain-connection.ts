@@ -36,7 +36,7 @@ export class PlainConnection {
   readonly #peer: Peer;
   #fields: PlainFields | undefined;
   #underWay: PlainExchange | undefined;
-  /** The claim of the request under way. */
+  /** The memory reservation of the current request. */
   #claim: BudgetClaim | undefined;
   /** Whether data arrived while a request was under way. */
   #isPipelined = false;
@@ -158,7 +158,7 @@ export class PlainConnection {
     } else if (socket.isPaused()) socket.resume();
   }
 
-  /** Releases the request's claim once the socket has taken the response. */
+  /** Releases the request's reservation once the socket has flushed the response. */
   #settle(isTaken: boolean): void {
     const socket = this.#socket;
     const claim = this.#claim;

@@ -32,7 +32,7 @@ export function readBody(
     clearTimeout(timer);
     incoming.off('data', onData).off('end', onEnd);
     outgoing.off('close', stop);
-    // The caller may keep this function, which must not keep the bytes.
+    // Drop the buffered bytes, because the caller may keep this closure alive.
     gathered.take();
   };
   const finish = (body: Body): void => {

@@ -29,12 +29,12 @@ export function bodyOf({ body, bytes }: HttpResponse): string | Buffer {
   return bytes ?? (body.length > SMALL_BYTES ? Buffer.from(body) : body);
 }
 
-/** A response that is built once its caller has room for it. */
+/** A response that is built only once its caller's share of the memory budget allows. */
 export function later(build: () => HttpResponse): HttpResponse {
   return { ...text(200, ''), later: build };
 }
 
-/** Responds with a value whose bulk the member keeps anyway, such as its members. A long text of it waits for room. */
+/** Responds with state that the member keeps in memory anyway, such as the member list. A large response waits for the memory budget. */
 export function jsonOfState(value: unknown): HttpResponse {
   const response = json(200, value);
   return response.body.length <= SMALL_BYTES ? response : later(() => json(200, value));

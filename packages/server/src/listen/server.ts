@@ -98,7 +98,7 @@ const TCP_KEEP_ALIVE_MS = 30_000;
 /** TLS handshake timeout, as in etcd. */
 const HANDSHAKE_TIMEOUT_MS = 10_000;
 
-/** The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see Interface). */
+/** The paths and protocols that a connection may use. They come from the options of the listener that accepted it (see ListenerOptions). */
 interface Entrance {
   readonly serves: ((path: string) => boolean) | undefined;
   /** The response to send for a path that `serves` rejects. */
@@ -109,7 +109,7 @@ interface Entrance {
 export class HttpServer implements ConnectionsOwner {
   /** This limit and `requestsMax` may change while the server runs. */
   bodyBytesMax: number;
-  /** @internal */
+  /** Reserves memory and connection slots in the budget. @internal */
   readonly claims: HttpClaims;
   readonly requestTimeoutMs: number;
   readonly keepAliveMs: number;
@@ -237,7 +237,7 @@ export class HttpServer implements ConnectionsOwner {
   }
 
   /**
-   * Stops listening, and resolves when every request is answered and every connection is closed.
+   * Stops listening, and resolves when every request has its response and every connection is closed.
    *
    * The server lets clients close first: responses carry `connection: close`, and idle connections stay open for up to `lingerMs`. If the
    * server closed first, a client that was just sending a request would never learn the outcome.
@@ -258,7 +258,7 @@ export class HttpServer implements ConnectionsOwner {
     this.#writes.stop();
   }
 
-  /** Closes all connections, whether their requests are answered or not. */
+  /** Closes all connections, even those with requests in flight. */
   destroyConnections(): void {
     this.#connections.destroy();
   }
@@ -307,7 +307,8 @@ export class HttpServer implements ConnectionsOwner {
       exchange.refuse(answers.busy(refusal));
       return;
     }
-    // A comparison of the members lasts as long as they hash. It has limits of its own for a lost leader and for silent members.
+    // `POST /cluster/check` gets no deadline, because it lasts until all members have hashed their state. It has its own timeouts for a
+    // lost leader and for silent members.
     const isCheck = exchange.method === 'POST' && CHECK_TARGET.test(exchange.path);
     if (!isCheck) (exchange.isWrite ? this.#writes : this.#reads).add(exchange);
     exchange.start();

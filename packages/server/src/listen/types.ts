@@ -20,7 +20,7 @@ export interface HttpResponse {
   /** A long body, which takes the place of `body` and stays off the heap while its client reads. @internal */
   readonly bytes?: Buffer;
   readonly headers?: Readonly<Record<string, string>>;
-  /** Builds the real response, which is large, once its caller has room for it. It does not throw. */
+  /** Builds the real response, which is large, once its caller has capacity in the memory budget. It does not throw. */
   readonly later?: () => HttpResponse;
 }
 

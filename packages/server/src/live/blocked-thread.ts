@@ -5,7 +5,7 @@
 import { Worker } from 'node:worker_threads';
 import { observeBlockingWrites } from '@quorate/io/node';
 
-/** Stands for the duration in the prepared line. */
+/** Placeholder for the duration in the preformatted log line. */
 export const DURATION_MARK = 987_654_321_012;
 const REPEAT_MS = 60_000;
 /** The worker ends after this many timeouts without a write. */
@@ -34,7 +34,7 @@ for (let seen = 0, waitedMs = 0, dueMs = timeoutMs; ; waitedMs += stepMs) {
   }
 }`;
 
-/** `line` is the complete line of the log, with DURATION_MARK as its duration. */
+/** `line` is the complete line of the log, with DURATION_PLACEHOLDER as its duration. */
 export function logBlockedThread(timeoutMs: number, line: string, failed: (error: unknown) => void): void {
   observeBlockingWrites((counter) => {
     try {

@@ -39,14 +39,17 @@ export class LiveSettings {
     return withLiveValues(config, this.#config);
   }
 
-  /** Makes `server` the receiver of changes, and passes on those since it read `config`. One process may run several servers in turn. */
+  /**
+   * Makes `server` the receiver of changes, and passes on those since it read `config`. One process may run several servers one after
+   * another.
+   */
   attach(server: Reconfigurable, config: Config): void {
     this.#server = server;
     const missed = changesOf(config, this.#config);
     if (Object.keys(missed).length > 0) server.reconfigure(this.over(config), missed);
   }
 
-  /** With `isAsked`, the outcome is logged even if it is that of the last reload. */
+  /** Rereads the settings. With `isExplicit`, the outcome is logged even if it equals that of the last reload. */
   reload(isAsked: boolean): void {
     const result = this.#read();
     if (!result.ok) {

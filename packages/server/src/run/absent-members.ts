@@ -11,7 +11,7 @@ import { memberIdText } from '../common/member-id.js';
 import type { Log } from './log.js';
 
 const LOOK_EVERY_MS = 1000;
-/** Two voters need the same majority as three, so a smaller cluster gains nothing. A cluster that has grown may still expect one member. */
+/** Never shrink below three voters: two need the same majority as three. The expected size may be 1 in a cluster that has since grown. */
 const VOTERS_MIN = 3;
 
 export interface AbsenceOptions {
@@ -46,7 +46,7 @@ export class AbsentMembers {
     this.#nowMs = options.nowMs ?? ((): number => performance.now());
   }
 
-  /** Checks for absent members. Must be called every LOOK_EVERY_MS. */
+  /** Checks for absent members. Must be called every CHECK_INTERVAL_MS. */
   look(): void {
     const nowMs = this.#nowMs();
     const status = this.#member.cluster.status();

@@ -31,7 +31,8 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
     if (isAlone) server.api.leaveNoCluster();
     const caller = await findCaller();
     if (caller !== undefined) await waitForOperator(caller.clusterId, server);
-    // This check follows the search for a caller: beside a running cluster, a restore would make a second one.
+    // Advise a restore only after checking that no running cluster connects to this peer port, because a restore would create a second
+    // cluster.
     const advice = await rescueAdvice(config);
     if (advice !== undefined) throw new Error(advice);
     if (runsAlone(config)) server.log.warn(NEW_STORE);
@@ -39,8 +40,8 @@ export function beforeBootstrap(config: Config, server: StartingServer): NonNull
 }
 
 /**
- * Returns advice if a rescued backup lies beside the data directory. A supervisor restarts a member that has lost its directory, and a new
- * store would then serve no keys, and ask for no login.
+ * Returns advice if the member saved an emergency backup next to its data directory after losing that directory. A supervisor restarts a
+ * member that has lost its directory, and a new store would then serve no keys, and ask for no login.
  */
 export async function rescueAdvice({ raftStoreDir = '.' }: Config): Promise<string | undefined> {
   const { dir, base } = path.parse(await realpath(raftStoreDir).catch(() => raftStoreDir));
@@ -56,8 +57,8 @@ export async function rescueAdvice({ raftStoreDir = '.' }: Config): Promise<stri
 }
 
 /**
- * Ends only when the server stops. The member does not join the caller, which has proved nothing and would learn the join token. Nor does
- * it exit: a supervisor would restart it until the other members happen to be down.
+ * Logs advice until the server stops. The member does not join the cluster that connected to it, which is unauthenticated and would learn
+ * the join token. Nor does it exit: a supervisor would restart it until the other members happen to be down.
  */
 async function waitForOperator(clusterId: number, { log, signal, hasEtcdFlags }: StartingServer): Promise<never> {
   const advice = `To join that cluster, ${hasEtcdFlags ? JOIN_AS_ETCD : JOIN}. To start a new cluster, stop that cluster and restart the member`;

@@ -22,7 +22,7 @@ export function writeBootstrapList(dir: string, founders: readonly Cofounder[]):
 
 /**
  * Reads the stored bootstrap members. Returns undefined if this member is not a bootstrap member, or if the file is left over from a failed
- * bootstrap. The member's id tells, because a restored cluster does not have its list's cluster id.
+ * bootstrap. The check uses the member id, because a restored cluster does not have its list's cluster id.
  */
 export function foundersOf(dir: string, memberId: number): readonly Cofounder[] | undefined {
   try {

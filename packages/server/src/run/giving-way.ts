@@ -1,6 +1,6 @@
 /**
- * Records in the data directory that a member gives way to a second cluster. A restarted member would otherwise acknowledge writes, and
- * accept joins, until it has found that cluster again.
+ * Records in the data directory that a member refuses clients because of a second cluster (split brain). A restarted member would otherwise
+ * acknowledge writes, and accept joins, until it has found that cluster again.
  */
 import { readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -29,12 +29,12 @@ export class GivingWay {
     this.#to = this.#file === undefined ? undefined : read(this.#file);
   }
 
-  /** The cluster to which the member gives way, if any. */
+  /** The other cluster because of which the member refuses clients, if any. */
   get to(): SecondCluster | undefined {
     return this.#to;
   }
 
-  /** Every round calls this method, so a write that fails is repeated. */
+  /** Stores or clears the marker. Every split-brain check calls this method, so a failed write is retried. */
   record(to: SecondCluster | undefined): void {
     const isSaved = to?.clusterId === this.#to?.clusterId && !this.#isUnsaved;
     this.#to = to;
@@ -58,7 +58,7 @@ function write(file: string, { clusterId, reason }: SecondCluster): void {
   syncDirectory(path.dirname(file));
 }
 
-/** Returns undefined only if the file is missing. A damaged file still proves that the member gave way. */
+/** Returns undefined only if the file is missing. A damaged file still proves that the member was refusing clients. */
 function read(file: string): SecondCluster | undefined {
   try {
     const { clusterId, reason } = JSON.parse(readFileSync(file, 'utf8')) as Readonly<Record<string, unknown>>;

@@ -12,7 +12,7 @@ interface JoinSettings {
 
 const portOf = (address: string): number | undefined => parseAddress(address)?.port;
 
-/** `findings` are in the order of the join addresses. Returns undefined if the responses speak for themselves. */
+/** The probe results are in the order of the join addresses. Returns undefined if the responses speak for themselves. */
 export function joinAdvice(
   { peerAddress, clientAddress }: JoinRequest,
   { addresses, found, expect }: JoinSettings,

@@ -41,7 +41,10 @@ export interface JoinOptions {
   readonly waitForOthersMs?: number;
   /** Overall timeout for joining, in milliseconds. If `expect` is above 1, the member waits indefinitely instead. */
   readonly timeoutMs: number;
-  /** Set if the members restore a backup at an empty start. That can take hours, so the timeout stands still while a member may be at it. */
+  /**
+   * Set if the members restore a backup at an empty start. That can take hours, so the timeout is suspended while a member may be
+   * restoring.
+   */
   readonly readBackup?: ((isWhole: false) => Promise<BackupAnswer>) | undefined;
   readonly log: Log;
   readonly signal?: AbortSignal;
@@ -193,7 +196,7 @@ class RestoreGuard {
     return kind !== 'empty';
   }
 
-  /** Logs, once, the way out for bootstrap members that have joined a restored member and never received its state. */
+  /** Logs, once, recovery advice for bootstrap members that have joined a restored member and never received its state. */
   explain(answers: readonly Explained[], waitedMs: number): void {
     const { readBackup, log, waitForOthersMs = WAIT_FOR_OTHERS_MS } = this.#options;
     if (readBackup === undefined || expectedOf(this.#options) === undefined) return;
@@ -214,7 +217,7 @@ function expectedOf({ expect = 1 }: JoinOptions): number | undefined {
   return expect > 1 ? expect : undefined;
 }
 
-/** Returns a function that turns each round of findings into the evidence for mayBootstrap(). */
+/** Returns a function that turns each round of probe results into the evidence for mayBootstrap(). */
 function plannerOf(
   { name, peerAddress, instance = '' }: JoinRequest,
   options: JoinOptions,
@@ -242,10 +245,12 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = expectedOf(options);
-  // Bootstrap members do not wait for a silent address after their own, so they make sure that no slow member is there.
+  // After an unclear response, check `/livez`. A bootstrap does not wait for a silent address listed after this member's own, so a slow
+  // member must not count as silent.
   const unclear = async (reason: string): Promise<Attempt> =>
     size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
-  // A member without a leader may hold the request until the attempt's timeout, while it waits for this very member.
+  // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it times out, while it
+  // waits for this very member.
   const member = async (reason: string): Promise<Attempt> => {
     const status = await statusAt({ ...common, token });
     return { kind: 'member', reason, founders: readBootstrapList(status?.founders) };
@@ -283,7 +288,7 @@ function isAlive(at: Omit<ClientRequest, 'method' | 'path'>): Promise<boolean> {
   );
 }
 
-/** HTTP statuses with which a member or a proxy turns a caller away. They say nothing about the cluster behind the address. */
+/** HTTP statuses with which a member or a proxy rejects a caller. They say nothing about the cluster behind the address. */
 const TURNED_AWAY: ReadonlySet<number> = new Set([401, 403, 429]);
 
 /**

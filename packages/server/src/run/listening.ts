@@ -56,7 +56,7 @@ const LISTEN_ADVICE: Readonly<Record<string, string>> = {
   EAI_AGAIN: UNKNOWN_HOST,
 };
 
-/** Adds the setting, the address and advice to an error. */
+/** Adds the setting, the address and advice to the error if listening fails. */
 async function named(listening: Promise<Address>, setting: string, address: string): Promise<Address> {
   try {
     return await listening;

@@ -2,7 +2,7 @@
  * Writes log lines to standard error without blocking on a slow reader.
  *
  * Pipes, sockets and terminals use non-blocking writes, and unwritten lines are buffered in memory. Files are written on Node's thread
- * pool. Lines are dropped if the buffer would exceed WAITING_BYTES_MAX or a write fails (a full disk, a closed terminal). The number of
+ * pool. Lines are dropped if the buffer would exceed BUFFERED_BYTES_MAX or a write fails (a full disk, a closed terminal). The number of
  * dropped lines is reported once writes succeed again.
  */
 import { constants, fstatSync, openSync, write, writeSync } from 'node:fs';
@@ -25,7 +25,7 @@ export interface LineTarget {
 
 interface Waiting {
   bytes: Buffer;
-  /** Set if the writer waits for its text, and so bounds it by itself. */
+  /** Set by writeWhole(). Its caller awaits each write, so these bytes do not count towards the buffer limit. */
   readonly done?: (error: Error | null) => void;
 }
 
@@ -76,7 +76,7 @@ export class LineOutput {
     });
   }
 
-  /** Writes the waiting lines before the process ends. Gives up after LAST_LINES_MS. */
+  /** Writes the waiting lines before the process ends. Gives up after EXIT_FLUSH_TIMEOUT_MS. */
   writeLast(): void {
     const deadlineMs = performance.now() + LAST_LINES_MS;
     // If a write is still running on the thread pool, give it a moment to finish, so that the lines stay in order in the file.

@@ -81,7 +81,7 @@ function writeToStandardError(onLost: (lines: number) => void): (line: string) =
   return (line) => only.write(line);
 }
 
-/** Writes lines of the audit log between those of the log. See LineOutput.writeWhole(). */
+/** Writes audit log lines to standard error, interleaved with the server's log. See LineOutput.writeWhole(). */
 export function appendToLog(lines: Buffer): Promise<void> {
   return sharedOutput(() => {}).writeWhole(lines);
 }

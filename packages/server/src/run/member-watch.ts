@@ -87,7 +87,7 @@ export class MemberWatch {
     this.#ask = options.ask ?? ((address) => statusAt({ address, timeoutMs: ASK_MS, ...options.access }));
   }
 
-  /** Runs one round of checks. Must be called every LOOK_EVERY_MS. */
+  /** Runs one round of checks. Must be called every CHECK_INTERVAL_MS. */
   look(): void {
     const status = this.#member.cluster.status();
     const { peerBytesReceived: received, walSyncSeconds: syncs, ...metrics } = this.#member.metrics();
@@ -169,7 +169,7 @@ export class MemberWatch {
     const answers = await Promise.all(othersOf(status).map(({ clientAddress }) => this.#ask(clientAddress)));
     // Skip the warning if a leader was elected while the status requests were in flight.
     if (this.#leaderlessSince !== since) return;
-    // A stale name may lead to a member of another cluster.
+    // A stale DNS name may lead to a member of another cluster.
     const led = answers.find((answer) => answer?.clusterId === status.clusterId && answer.leaderId !== 0);
     if (led !== undefined) {
       this.#logLeftOut(status, led);
@@ -253,7 +253,7 @@ function meanMs(before: HistogramSnapshot, after: HistogramSnapshot): number | u
   return count === 0 ? undefined : Math.round((1000 * (after.sum - before.sum)) / count);
 }
 
-/** Checks the member now and every LOOK_EVERY_MS until it stops. */
+/** Checks the member now and every CHECK_INTERVAL_MS until it stops. */
 export function watchOver(member: Member, log: Log, options: MemberWatchOptions): void {
   const watch = new MemberWatch(member, log, options);
   watch.look();

@@ -1,6 +1,6 @@
 /**
- * Looks for a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
- * dials the peer port. secondCluster() of @quorate/replica judges the evidence.
+ * Detects a second cluster (split brain) while a member runs: asks the join addresses for their status, and notes when another cluster
+ * dials the peer port. secondCluster() of @quorate/replica evaluates the evidence.
  */
 
 import { type SecondCluster, secondCluster } from '@quorate/core';
@@ -27,13 +27,13 @@ export interface SecondClusterWatchOptions {
   readonly health: Pick<HealthChecks, 'misplaced'>;
 }
 
-/** Milliseconds between two rounds. A member that is alone is the likeliest to be a second cluster, so it looks more often. */
+/** Milliseconds between checks. A member that is alone is the likeliest to be a second cluster, so it checks more often. */
 const ROUND_ALONE_MS = 2000;
 const ROUND_MS = 10_000;
 /** Milliseconds until a conflict is checked again. A change of leader or members can look like a conflict for a moment. */
 const CONFIRM_MS = 500;
 
-/** Time for which a call from another cluster counts. A refused member dials again about once a second. */
+/** How long a connection attempt from another cluster counts as evidence. A refused member reconnects about once a second. */
 const CALL_COUNTS_MS = 5000;
 const FOREIGN_CALL: TraceEventName = 'network.other-cluster';
 
@@ -69,9 +69,9 @@ export class SecondClusterWatch {
   #reported: SecondCluster | undefined;
   /** True if the last round found a conflict. */
   #isSuspected = false;
-  /** True if the last round found a reason to give way. */
+  /** True if the last check found that this member must refuse clients. */
   #hadToYield: boolean;
-  /** True once a conflict has been reported. It may return, so the member keeps looking often. */
+  /** True once a conflict has been reported. It may return, so the member keeps checking often. */
   #hasMet: boolean;
   #isOver = false;
 
@@ -88,7 +88,7 @@ export class SecondClusterWatch {
     return this.#reported !== undefined;
   }
 
-  /** Looks at once, and then periodically until close(). */
+  /** Checks now, and then periodically until close(). */
   watch(): void {
     if (this.#isOver) return;
     void this.#look().then((pauseMs) => {
@@ -114,13 +114,13 @@ export class SecondClusterWatch {
     const isNew = second !== undefined && !this.#isSuspected;
     this.#isSuspected = second !== undefined;
     const mustYield = second?.mustYield === true;
-    // The end of giving way needs two rounds as well. The other cluster may only be restarting a member.
+    // Serving clients again also needs two checks in a row, because the other cluster may only be restarting a member.
     const isPause = this.#hadToYield && !mustYield && this.#reported?.mustYield === true;
     this.#hadToYield = mustYield;
     if (isNew) return CONFIRM_MS;
     if (!isPause) {
       this.#report(second);
-      // A member that has not caught up may underrate its own cluster, so its verdict does not bind later rounds.
+      // A member that has not caught up may underestimate its own cluster, so its decision to refuse clients is not persisted.
       if (!mustYield) this.#givingWay.record(undefined);
       else if ((member.door as ServedDoor).behind === undefined) this.#givingWay.record(second);
     }

@@ -1,4 +1,4 @@
-/** Enables authentication at a cluster's first start, or warns that strangers can reach a port that asks for nothing. */
+/** Enables authentication at a cluster's first start, or warns if other machines can reach a port without authentication. */
 import { setTimeout as delay } from 'node:timers/promises';
 import type { ClientGate } from '@quorate/core';
 import type { Member } from '@quorate/replica';

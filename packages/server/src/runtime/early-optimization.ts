@@ -1,9 +1,9 @@
 /**
  * Makes V8 optimize the server's code earlier, and with less work.
  *
- * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop turn. With
- * a single client, these functions take a long time to run often enough for V8 to optimize them. During that warm-up, the compiler competes
- * with requests for CPU. See docs/internals/decisions/0011-garbage-collector.md.
+ * V8's defaults suit programs with a few hot loops. A server instead has hundreds of functions that each run once per event loop iteration.
+ * With a single client, these functions take a long time to run often enough for V8 to optimize them. During that warm-up, the compiler
+ * competes with requests for CPU. See docs/internals/decisions/0011-garbage-collector.md.
  *
  * These alternatives were measured on 2 cores and rejected:
  * - Optimizing after 2 KiB of bytecode instead of 8: faster puts, but 10% slower reads, because V8 also compiles per-connection code.

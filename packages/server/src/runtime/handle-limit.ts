@@ -6,8 +6,8 @@ import { operatingSystem } from '@quorate/io/node';
 const KEPT_HANDLES = 256;
 
 /**
- * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve is KEPT_HANDLES or
- * half of `handlesMax`, whichever is smaller.
+ * Returns the connection limit: `wanted`, lowered if necessary to keep a reserve of file descriptors free. The reserve is
+ * RESERVED_DESCRIPTORS or half of `handlesMax`, whichever is smaller.
  */
 export function connectionsWithin(wanted: number, handlesMax: number): number {
   return Math.min(wanted, Math.max(Math.floor(handlesMax / 2), handlesMax - KEPT_HANDLES));

@@ -117,7 +117,7 @@ export class ServerTls {
       ...calls,
       connect: (host, port) => {
         const socket = calls.connect(host, port);
-        // A revoked member must neither get the join token nor answer in the cluster's name.
+        // A revoked member must neither get the join token nor respond on behalf of the cluster.
         return socket.once('secureConnect', () => {
           const admitted = judgeServer(socket, trust);
           if (typeof admitted === 'string') socket.destroy(new Error(admitted));

@@ -70,7 +70,7 @@ export async function measureCluster(reports: LoadSource, milliseconds: number, 
   };
 }
 
-/** Adds the results of the `asked` members, and resolves when all have arrived or RESULT_MS is over. */
+/** Adds the results of the `asked` members, and resolves when all have arrived or the timeout expires. */
 function collect(
   reports: LoadSource,
   id: string,

@@ -7,7 +7,7 @@ export const MEASUREMENTS_MAX = 8;
 export const MEASUREMENT_MS_MAX = 10_000;
 /** Number of rows that a report has for each measure. */
 export const ROWS_REPORTED = 50;
-/** Milliseconds after which a measurement is dropped, because its asker has gone. */
+/** Milliseconds after which a measurement is dropped, on the assumption that its requester has gone. */
 const ABANDONED_MS = 2 * MEASUREMENT_MS_MAX;
 
 interface Measurement {

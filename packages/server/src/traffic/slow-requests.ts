@@ -15,14 +15,14 @@ export class SlowRequests {
   total = 0;
   readonly #log: SlowLog;
   readonly #kept: { readonly entry: SlowEntry; readonly atMs: number }[] = [];
-  /** Number of slow requests in the second that the first of them has begun. */
+  /** Number of slow requests in the current one-second window, which starts with the first of them. */
   #inSecond = 0;
 
   constructor(log: SlowLog) {
     this.#log = log;
   }
 
-  /** Calls `describe` only for a request that gets a line, because a stalled cluster ends thousands of slow requests at once. */
+  /** Calls `describe` only for a request that is logged, because a stalled cluster ends thousands of slow requests at once. */
   add(describe: () => SlowEntry): void {
     if (this.#inSecond === 0) setTimeout(() => this.#endSecond(), 1000).unref();
     this.total += 1;
@@ -34,7 +34,7 @@ export class SlowRequests {
     this.#log.warn(entry, 'slow request');
   }
 
-  /** The oldest first. */
+  /** Returns the recent slow requests, the oldest first. */
   latest(): readonly SlowRequest[] {
     const nowMs = performance.now();
     return this.#kept.map(({ entry, atMs }) => ({ ...entry, agoMs: Math.round(nowMs - atMs) }));

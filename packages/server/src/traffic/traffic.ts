@@ -1,5 +1,5 @@
 /**
- * The place where every protocol reports its clients' requests, for the log of slow requests and for `quorate top`.
+ * Collects the finished requests of every protocol, for the log of slow requests and for `quorate top`.
  *
  * A protocol asks wants() at the end of each request, and describes the request only if the result is true. A fast request thus costs two
  * comparisons while nobody measures.
@@ -31,7 +31,7 @@ export interface EndedRequest {
   readonly hasResult: boolean;
   readonly begunMs: number;
   readonly milliseconds: number;
-  /** Set if the response took several turns: the phases until the response began. */
+  /** Set if the response was sent over several event loop iterations: the phases until the response began. */
   readonly phases?: Phases | undefined;
   readonly requestBytes: number;
   readonly responseBytes: number;
@@ -68,7 +68,7 @@ export class Traffic {
     return milliseconds >= this.#leastMs || this.measurements.isRunning;
   }
 
-  /** Divides the time since `begunMs` into phases. The result is only right at the moment when the member has ended its part. */
+  /** Divides the time since `begunMs` into phases. Call this right when the member returns its result, or the phases are wrong. */
   phasesOf(kind: RequestKind, begunMs: number, hasResult: boolean): Phases {
     return this.progress?.phasesOf(kind, begunMs, hasResult) ?? { ...NO_PHASES, waitMs: performance.now() - begunMs };
   }

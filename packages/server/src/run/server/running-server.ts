@@ -2,7 +2,7 @@
  * A server that has started, and its shutdown.
  *
  * Shutdown takes at most SERVER_SHUTDOWN_TIMEOUT. First the server fails `/readyz` and stops accepting connections. Requests in flight then
- * get up to half of the timeout to finish. Finally the member transfers leadership and stops, answering any remaining requests.
+ * get up to half of the timeout to finish. Finally the member transfers leadership and stops, responding to any remaining requests.
  */
 import { within } from '@quorate/io/node';
 import type { Member } from '@quorate/replica';
