@@ -245,8 +245,8 @@ async function ask(address: string, request: JoinRequest, options: JoinOptions, 
   const { signal, security, token } = options;
   const common = { address, timeoutMs, security, ...(signal === undefined ? {} : { signal }) };
   const size = expectedOf(options);
-  // After an unclear response, check `/livez`. A bootstrap does not wait for a silent address listed after this member's own, so a slow
-  // member must not count as silent.
+  // After an unclear response, check `/livez`. A bootstrap ignores silent addresses that are listed after those of the initial
+  // members, so a slow member of an existing cluster must not count as silent.
   const unclear = async (reason: string): Promise<Attempt> =>
     size !== undefined && (await isAlive(common)) ? await member(reason) : { kind: 'silent', reason };
   // Fetch the bootstrap list from the member's status. A member without a leader may block the join request until it times out, while it
