@@ -307,7 +307,7 @@ export class Replica implements NetworkInput {
   }
 
   #submitNow(data: Uint8Array, waiter: CommandWaiter): void {
-    const refusal = this.quarantine.refusalOf(data) ?? this.#storeDuties.refusalOf(data);
+    const refusal = this.quarantine.refusalOf(data) ?? this.#storeDuties.admission.refusalOf(data);
     if (refusal === undefined) this.#router.submitCommand(data, waiter, false);
     else waiter.done(refusal);
   }

@@ -7,33 +7,11 @@
 
 import type { Calendar, Clock, Platform, Tracer } from '@quorate/io';
 import { type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
-import {
-  type Author,
-  authChangeIn,
-  bytesWithoutTicket,
-  type Command,
-  commandIn,
-  encodeCommand,
-  type PutOperation,
-  putsWithTtl,
-  type Response,
-  type Store,
-  SYSTEM,
-} from '@quorate/store';
-import { SINCE } from '@quorate/store/model/features';
-import type { Cost, MarkerPuts } from '@quorate/store/write/cost';
-import { limitReached } from '@quorate/store/write/limit-check';
-import { withPeriodKeys } from '@quorate/store/write/limit-periods';
+import { type Command, encodeCommand, putsWithTtl, type Store, SYSTEM } from '@quorate/store';
 import type { PeerMessage } from '@quorate/transport/wire';
-import { AuthLimits } from './admission/auth-limits.js';
-import { checkMerges } from './admission/merge-limits.js';
-import { checkMarkerLeases, checkMarkerRoom } from './admission/once-limits.js';
-import { NO_SPACE, Quota } from './admission/quota.js';
-import { hasRoomForLimits } from './admission/rate-limit-memory.js';
-import { Reservations } from './admission/reservations.js';
-import { commandTooLarge, type Failure, type Result, success } from './common/failure.js';
-import { COMMAND_BYTES_MAX } from './common/limits.js';
-import { versionOf } from './common/log-entries.js';
+import { Quota } from './admission/quota.js';
+import { WriteAdmission } from './admission/write-admission.js';
+import { type Failure } from './common/failure.js';
 import { type HistoryOptions, type QuotaOptions, type StoreLimits } from './common/options.js';
 import { HistoryKeeper, type HistoryRoom } from './compaction/history.js';
 import { MaintenanceTasks } from './compaction/sweep-scheduler.js';
@@ -89,6 +67,7 @@ const REPORT_INTERVALS = 4;
 export class StoreDuties {
   /** The sweep, which every member runs. */
   readonly maintenance: MaintenanceTasks;
+  readonly admission: WriteAdmission;
   readonly dates: DateMarks;
   readonly dateEntries: DateEntries;
   readonly overdue: OverdueKeys;
@@ -97,8 +76,6 @@ export class StoreDuties {
   readonly #history: HistoryKeeper;
   readonly #lessor: Lessor;
   readonly #quota: Quota;
-  readonly #reservations: Reservations;
-  readonly #authLimits: AuthLimits;
   readonly #version: ClusterVersion;
   /** Each peer's latest report of the revisions that its watchers need. */
   readonly #reports = new Map<MemberId, Report>();
@@ -116,10 +93,15 @@ export class StoreDuties {
     this.#owner = owner;
     this.#history = new HistoryKeeper(options);
     this.#quota = new Quota(options, owner.store());
-    this.#reservations = new Reservations(owner.platform, () => owner.store());
     this.maintenance = new MaintenanceTasks(options, { ...owner, quotaBytes: () => this.quotaBytes });
-    this.#authLimits = new AuthLimits(options);
     this.#version = new ClusterVersion(options, owner);
+    this.admission = new WriteAdmission(options, {
+      ...owner,
+      quota: this.#quota,
+      version: this.#version,
+      isCurrent: (data) => this.#isCurrent(data),
+      raiseNoSpaceAlarm: () => this.#changeAlarm(owner.store(), 'activate', options.memberId),
+    });
     this.#lessor = new Lessor(options, {
       clock: owner.clock,
       time: owner.time,
@@ -158,7 +140,7 @@ export class StoreDuties {
   configure(limits: StoreLimits): void {
     this.#quota.configure(limits, this.#owner.store());
     this.#history.limitTo(limits.historyBytesMax);
-    this.#authLimits.limitLeasesTo(limits.userLeasesMax);
+    this.admission.configure(limits);
   }
 
   historyRoomOf(revision: number): HistoryRoom {
@@ -226,15 +208,6 @@ export class StoreDuties {
     this.#reviewAlarms(store, isNew);
   }
 
-  /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
-  refusalOf(data: Uint8Array): Failure | undefined {
-    // A ticket does not count: its length varies, and the caller has not asked for it.
-    const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutTicket(this.#owner.platform, data) : data.length;
-    if (bytes > COMMAND_BYTES_MAX) return commandTooLarge(bytes, COMMAND_BYTES_MAX);
-    const change = authChangeIn(this.#owner.platform, data);
-    return this.#version.refusalOf(data) ?? (change && this.#authLimits.refusalOf(this.#owner.store().auth, change));
-  }
-
   /** True if the command needs a cluster version that may be reached in a moment. */
   isEarly(data: Uint8Array): boolean {
     return this.#version.isEarly(data);
@@ -255,94 +228,10 @@ export class StoreDuties {
     return this.#quota.bytesMax;
   }
 
-  /**
-   * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
-   * Also responds to the check of a rate limit that is reached, and returns the bytes to propose instead if a check needs other keys.
-   *
-   * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
-   * before that command (see quota.ts).
-   */
-  checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
-    const refusal = this.#checkQuota(data);
-    if (refusal === undefined || refusal instanceof Uint8Array || versionOf(data) < SINCE.sessions) return refusal;
-    // A repeated write adds nothing, and its caller needs the first result.
-    const command = commandIn(this.#owner.platform, data);
-    return command !== undefined && this.#owner.store().numbered.isRepeated(command) ? undefined : refusal;
-  }
-
-  #checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
-    const { raft } = this.#owner;
-    const store = this.#owner.store();
-    const change = authChangeIn(this.#owner.platform, data);
-    if (change !== undefined) {
-      const { lastIndex, applied } = raft.core.log;
-      return this.#authLimits.reserve(store.auth, change, lastIndex + 1, applied) ? undefined : success(NO_SPACE);
-    }
-    const reservations = this.#reservations;
-    reservations.follow(raft.core.log, raft.term);
-    const cost = reservations.costOf(data);
-    const command =
-      cost.command &&
-      withPeriodKeys({ store, nowMs: () => this.#owner.time.nowMs, pending: reservations.checkAt }, cost.command);
-    if (command === undefined || command === cost.command) return this.#reserve(store, data, cost);
-    const moved = encodeCommand(this.#owner.platform, command);
-    return this.refusalOf(moved) ?? this.#reserve(store, moved, reservations.costOf(moved)) ?? moved;
-  }
-
-  #reserve(store: Store, data: Uint8Array, cost: Cost): Result<Response> | 'wait' | undefined {
-    const { raft } = this.#owner;
-    const reservations = this.#reservations;
-    if (cost.leaseUser !== undefined) {
-      const pending = reservations.grantsOf(cost.leaseUser, raft.core.log);
-      const refusal = this.#authLimits.checkLease(store, cost.leaseUser, pending);
-      if (refusal !== undefined) return refusal;
-    }
-    const reached = cost.command && this.#limitReached(store, cost.command);
-    if (reached !== undefined && this.#isCurrent(data)) return reached;
-    const refusal =
-      (cost.markers && this.#checkMarkers(store, cost.markers)) ??
-      (cost.slots && this.#checkSlots(store, cost.slots, cost.command?.author)) ??
-      (cost.merges && checkMerges(store, cost.merges, reservations));
-    if (refusal !== undefined) return refusal;
-    const verdict = this.#quota.check(store, cost, reservations);
-    if (verdict === 'wait') return verdict;
-    if (verdict === 'refused') return reached ?? success(NO_SPACE);
-    if (verdict === 'full') this.#changeAlarm(store, 'activate', this.#options.memberId);
-    reservations.reserve(cost, raft.lastIndex + 1);
-    return undefined;
-  }
-
-  /**
-   * A refusal needs no log entry, and the router confirms it like a read. The checks that are still in the log can only use up more of the
-   * limit. For the same reason, an earlier attempt of this check that is among them will be refused too.
-   */
-  #limitReached(store: Store, command: Command): Result<Response> | undefined {
-    const response = limitReached(store, command, this.#owner.time.nowMs);
-    return response && success(response);
-  }
-
   /** Whether the store has every write that a caller may know of, such as the deletion of a limit's keys, and all time that has passed. */
   #isCurrent(data: Uint8Array): boolean {
     const { commit, core } = this.#owner.raft;
     return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#marksUnderWay === 0;
-  }
-
-  /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
-  #checkSlots(store: Store, puts: readonly PutOperation[], author: Author | undefined): Result<Response> | undefined {
-    if (store.clusterVersion < SINCE.lightKeyLeases) return undefined;
-    const room = this.#quota.roomOf(store, this.#reservations);
-    return hasRoomForLimits(store, puts, room, author) ? undefined : success(NO_SPACE);
-  }
-
-  #checkMarkers(store: Store, markers: MarkerPuts): Result<Response> | undefined {
-    const { user } = markers.author;
-    const { log } = this.#owner.raft.core;
-    const pending = this.#reservations.markersOf(user, log);
-    if (!store.auth.isEnabled) return undefined;
-    const room = this.#quota.roomOf(store, this.#reservations);
-    const refusal = checkMarkerLeases(store, markers, (lease) => this.#reservations.hasLongGrant(lease, log));
-    return refusal ?? checkMarkerRoom(store, user, pending, room);
   }
 
   /** Leader only. Records which revisions the watchers on `member` need. */
@@ -445,7 +334,7 @@ export class StoreDuties {
   #propose(operation: Command['operation'], over: () => void): boolean {
     const author = this.#owner.store().auth.isEnabled ? SYSTEM : undefined;
     const data = encodeCommand(this.#owner.platform, { operation, limits: undefined, author });
-    if (this.refusalOf(data) !== undefined) return false;
+    if (this.admission.refusalOf(data) !== undefined) return false;
     const mayDelete = operation.kind === 'lease-expire' && operation.leases.length > 0;
     const result = (mayDelete ? this.dateEntries.propose() : undefined) ?? this.#owner.raft.propose(data);
     if (!result.accepted) return false;

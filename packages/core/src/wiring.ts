@@ -104,7 +104,7 @@ export function makeChecks(parts: Parts, storeDuties: StoreDuties): MemberChecks
     state,
     read,
     send: (to, message) => outbox.sendPeer(to, message),
-    versionRefusal: (data) => ({ refusal: storeDuties.refusalOf(data), isEarly: storeDuties.isEarly(data) }),
+    versionRefusal: (data) => ({ refusal: storeDuties.admission.refusalOf(data), isEarly: storeDuties.isEarly(data) }),
     requestTurn: () => owner.requestTurn(),
   });
 }
@@ -181,7 +181,7 @@ export function makeRequestPath(parts: Parts): RequestPath {
     proposeDate: () => storeDuties.dateEntries.propose(),
     stampMs: (data) => storeDuties.stampMs(data),
     isHolding: () => storeDuties.overdue.isHolding,
-    checkQuota: (data) => storeDuties.checkQuota(data),
+    checkQuota: (data) => storeDuties.admission.checkQuota(data),
     read: parts.read,
     requestTurn,
     faulted: (error) => owner.faulted(error),

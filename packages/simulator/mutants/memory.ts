@@ -31,6 +31,6 @@ export const memory: readonly Mutant[] = [
     ...found,
     name: 'pending-writes-are-free',
     planted: 'quota: the leader reserves nothing for the writes that it has proposed and not applied',
-    edits: [inCore('store-tasks', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
+    edits: [inCore('admission/write-admission', 'reservations.reserve(cost, raft.lastIndex + 1);', '')],
   },
 ];
