@@ -9,8 +9,7 @@ import type { Raft } from '@quorate/raft/internal';
 import type { WatchHub } from '@quorate/store';
 import { carriesTime } from '@quorate/store';
 import { appliedInDoubt, type Failure, tooManyResults } from './common/failure.js';
-import { dateIn } from './common/log-entries.js';
-import { PUBLICATION_TAG } from './members/directory.js';
+import { dateIn, isPublication } from './common/log-entries.js';
 import type { Requests } from './requests/requests.js';
 import { count, type ReplicaCounters } from './state/counters.js';
 import type { AppliedCommand, StateMachine } from './state/state-machine.js';
@@ -94,7 +93,7 @@ export class Applier {
     const applied = state.apply(entry, work, need === 'nothing' ? 0 : resultsMax, need === 'long');
     if (applied !== undefined) {
       this.#note(state, entry, applied);
-    } else if (entry.data[0] === PUBLICATION_TAG) {
+    } else if (isPublication(entry.data)) {
       this.#owner.published();
     } else {
       this.#owner.appliedOther(entry);

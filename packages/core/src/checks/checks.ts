@@ -17,14 +17,9 @@ import { SINCE } from '@quorate/store/model/features';
 import type { CheckMessage, HashMessage, Origin, PeerMessage } from '@quorate/transport/wire';
 import { type Failure, failureToCatchUp, noLeader, type Result, success } from '../common/failure.js';
 import { REPLICA_LIMITS } from '../common/limits.js';
+import { asksForOrigins, encodeCheck, entryKind } from '../common/log-entries.js';
 import type { ReplicaOptions } from '../common/options.js';
-import {
-  asksForOrigins,
-  type CheckResult,
-  type CheckStatus,
-  checkEntryKind,
-  encodeCheck,
-} from '../members/check-record.js';
+import { type CheckResult, type CheckStatus } from '../members/check-record.js';
 import { UNKNOWN_SOURCE } from '../members/origin.js';
 import type { ReadDone } from '../requests/reads.js';
 import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
@@ -126,13 +121,13 @@ export class MemberChecks {
 
   /** Call this for each applied entry that is no store command, before the next entry is applied. */
   applied({ data, term }: Entry): void {
-    const kind = checkEntryKind(data);
-    if (kind === undefined) return;
+    const kind = entryKind(data);
+    if (kind !== 'check' && kind !== 'check-result') return;
     const state = this.#owner.state();
     const former = this.#hash;
     former?.abort();
     this.#testimony = undefined;
-    if (kind === 'result') {
+    if (kind === 'check-result') {
       if (former !== undefined) this.#noteAgreement(former);
       this.#announce();
     } else if (asksForOrigins(data) || !this.#abstains) {

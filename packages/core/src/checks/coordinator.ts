@@ -9,8 +9,9 @@ import { configMembers, isVoter, type MemberId, type Raft } from '@quorate/raft'
 import { encodeCommand, SYSTEM } from '@quorate/store';
 import { SINCE } from '@quorate/store/model/features';
 import type { HashMessage, PeerMessage } from '@quorate/transport/wire';
+import { encodeCheck } from '../common/log-entries.js';
 import type { ReplicaOptions } from '../common/options.js';
-import { encodeCheck, encodeCheckResult } from '../members/check-record.js';
+import { encodeCheckResult } from '../members/check-record.js';
 import { unknownOrigin } from '../members/origin.js';
 import type { Peers } from '../members/peers.js';
 import type { StateMachine } from '../state/state-machine.js';

@@ -1,13 +1,54 @@
 /**
- * Reads the first byte of a log entry, which holds the minimum cluster version needed to apply the entry. The code that raises the cluster
- * version is in versions/cluster-version.ts.
+ * The seven kinds of normal log entry, and how to distinguish them. Raft's configuration entries have a type of their own.
+ *
+ *     kind           bytes            meaning                                               proposed in
+ *     empty          none             a new leader's first entry                            packages/raft
+ *     publication    FE JSON          updates the member list, for example an address       requests/admin-handler.ts and others
+ *     version        version          raises the cluster version                            versions/cluster-version.ts
+ *     date           06 D0 seconds    the wall-clock time of the following writes           time/date-entries.ts
+ *     check          06 D1 01         every member hashes its state at this index           checks/coordinator.ts
+ *     check-result   06 D2 JSON       the result of comparing those hashes                  checks/coordinator.ts
+ *     command        version ...      a write to the store (packages/store/src/codec)       requests/request-router.ts, store-tasks.ts
+ *
+ * Except in a publication, the first byte is the minimum cluster version needed to apply the entry.
  */
 import { readVarint, varintBytes, writeVarint } from '@quorate/common/integers';
 import { INITIAL_CLUSTER_VERSION, SINCE } from '@quorate/store/model/features';
 import type { VersionRange } from '@quorate/transport/wire';
-import { checkEntryKind } from '../members/check-record.js';
-import { PUBLICATION_TAG } from '../members/directory.js';
 import { type Failure, failure } from './failure.js';
+
+export type EntryKind = 'empty' | 'publication' | 'version' | 'date' | 'check' | 'check-result' | 'command';
+
+const PUBLICATION_TAG = 0xfe;
+// These three tags are an entry's second byte. A command has its flags there, which never take these values.
+const DATE_TAG = 0xd0;
+const CHECK_TAG = 0xd1;
+const CHECK_RESULT_TAG = 0xd2;
+const DATE_OFFSET = 2;
+/** Last byte of a check entry, which asks for each state's origin (members/origin.ts). Release 0.6.0 neither writes nor reads this byte. */
+const WITH_ORIGINS = 1;
+const JSON_PREFIXES: Readonly<Record<'publication' | 'check-result', readonly number[]>> = {
+  publication: [PUBLICATION_TAG],
+  'check-result': [SINCE.memberChecks, CHECK_RESULT_TAG],
+};
+
+/** Classifies a normal entry. Bytes that match no other kind count as a command, which the store may still find malformed. */
+export function entryKind(data: Uint8Array): EntryKind {
+  if (data.length === 0) return 'empty';
+  if (isPublication(data)) return 'publication';
+  if (data[0] === SINCE.memberChecks && data[1] === CHECK_TAG) return 'check';
+  if (data[0] === SINCE.memberChecks && data[1] === CHECK_RESULT_TAG) return 'check-result';
+  if (raisedTo(data) !== undefined) return 'version';
+  return dateIn(data) === undefined ? 'command' : 'date';
+}
+
+export function isPublication(data: Uint8Array): boolean {
+  return data[0] === PUBLICATION_TAG;
+}
+
+export function containsCommand(data: Uint8Array): boolean {
+  return entryKind(data) === 'command';
+}
 
 /** Returns the cluster version required to apply a normal entry. Address updates and a new leader's empty entry need only the initial one. */
 export function versionOf(data: Uint8Array): number {
@@ -25,10 +66,6 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > INITIAL_CLUSTER_VERSION ? version : undefined;
 }
 
-/** Second byte of a date entry (time/date-entries.ts). No command has these flags. */
-const DATE_TAG = 0xd0;
-const DATE_OFFSET = 2;
-
 /** Encodes a date entry: version u8 | DATE_TAG | seconds since 1970 varint. */
 export function encodeDate(second: number): Uint8Array {
   const data = new Uint8Array(DATE_OFFSET + varintBytes(second));
@@ -44,10 +81,26 @@ export function dateIn(data: Uint8Array): number | undefined {
   return second < 0 ? undefined : second;
 }
 
-/** True if an entry is a store command. False for a new leader's empty entry, a member's name or address update, a version upgrade, a date or a check. */
-export function containsCommand(data: Uint8Array): boolean {
-  if (dateIn(data) !== undefined || checkEntryKind(data) !== undefined) return false;
-  return data.length > 0 && data[0] !== PUBLICATION_TAG && raisedTo(data) === undefined;
+export function encodeCheck(): Uint8Array {
+  return Uint8Array.of(SINCE.memberChecks, CHECK_TAG, WITH_ORIGINS);
+}
+
+export function asksForOrigins(checkEntry: Uint8Array): boolean {
+  return checkEntry[2] === WITH_ORIGINS;
+}
+
+export function encodeJsonEntry(kind: keyof typeof JSON_PREFIXES, value: object): Uint8Array {
+  const prefix = JSON_PREFIXES[kind];
+  const json = new TextEncoder().encode(JSON.stringify(value));
+  const data = new Uint8Array(prefix.length + json.length);
+  data.set(prefix);
+  data.set(json, prefix.length);
+  return data;
+}
+
+/** Returns the JSON bytes of an entry of this kind. */
+export function jsonOfEntry(kind: keyof typeof JSON_PREFIXES, data: Uint8Array): Uint8Array {
+  return data.subarray(JSON_PREFIXES[kind].length);
 }
 
 /** Returns a failure if the cluster's version is newer than this program supports. */

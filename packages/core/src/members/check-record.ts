@@ -1,14 +1,7 @@
-/**
- * The two log entries of a check, and the record of the latest check, which the member directory keeps (checks/ has the protocol).
- *
- *     check entry    06 D1 01       every member hashes its state at this index
- *     result entry   06 D2 JSON     replaces the record
- *
- * The last byte of a check entry asks for the origin of each state. Release 0.6.0 neither writes nor reads that byte.
- */
+/** The result of the latest comparison of the members' states, which the member list keeps. checks/ has the protocol. */
 import type { ConfigState, MemberId } from '@quorate/raft';
-import { SINCE } from '@quorate/store/model/features';
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '../common/json-shape.js';
+import { encodeJsonEntry, entryKind, jsonOfEntry } from '../common/log-entries.js';
 
 /** `equal`: compared, and the same. `different`: compared, and not the same. `not-checked`: not compared. */
 export type CheckResult = 'equal' | 'different' | 'not-checked';
@@ -52,10 +45,6 @@ export interface CheckRecord extends CheckStatus {
   readonly clusterVersion: number;
 }
 
-const KIND_CHECK = 0xd1;
-const KIND_RESULT = 0xd2;
-const WITH_ORIGINS = 1;
-
 const isResult: JsonCheck = (value) => value === 'equal' || value === 'different' || value === 'not-checked';
 const MEMBER: JsonShape<CheckedMember> = { id: isInteger, name: isText, result: isResult, hash: [isInteger] };
 
@@ -71,33 +60,14 @@ export const CHECK_STATUS: JsonShape<CheckStatus> = {
   stopped: [isInteger],
 };
 
-export function encodeCheck(): Uint8Array {
-  return Uint8Array.of(SINCE.memberChecks, KIND_CHECK, WITH_ORIGINS);
-}
-
-export function asksForOrigins(checkEntry: Uint8Array): boolean {
-  return checkEntry[2] === WITH_ORIGINS;
-}
-
 export function encodeCheckResult(record: CheckRecord): Uint8Array {
-  const json = new TextEncoder().encode(JSON.stringify(record));
-  const data = new Uint8Array(2 + json.length);
-  data.set([SINCE.memberChecks, KIND_RESULT]);
-  data.set(json, 2);
-  return data;
-}
-
-/** Tells which of a check's two entries `data` is. Returns undefined for any other entry. */
-export function checkEntryKind(data: Uint8Array): 'check' | 'result' | undefined {
-  if (data[0] !== SINCE.memberChecks) return undefined;
-  if (data[1] === KIND_CHECK) return 'check';
-  return data[1] === KIND_RESULT ? 'result' : undefined;
+  return encodeJsonEntry('check-result', record);
 }
 
 /** Returns undefined unless `data` is a well-formed result entry. */
 export function decodeCheckResult(data: Uint8Array): CheckRecord | undefined {
-  if (checkEntryKind(data) !== 'result') return undefined;
-  return shaped<CheckRecord>(data.subarray(2), { ...CHECK_STATUS, clusterVersion: isInteger });
+  if (entryKind(data) !== 'check-result') return undefined;
+  return shaped<CheckRecord>(jsonOfEntry('check-result', data), { ...CHECK_STATUS, clusterVersion: isInteger });
 }
 
 /**

@@ -25,7 +25,8 @@
  */
 import type { ConfigState, MemberId, Message } from '@quorate/raft';
 import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '@quorate/transport/wire';
-import { type Directory, encodePublication, markOf, PUBLICATION_TAG } from './directory.js';
+import { isPublication } from '../common/log-entries.js';
+import { type Directory, encodePublication, markOf } from './directory.js';
 import { type Traced, unappliedPublications } from './peer-view.js';
 
 /** Start of the instance id of a restored data directory. */
@@ -91,7 +92,7 @@ export class DirectoryMarks implements HistoryJudge {
   /** Call this with each message that Raft receives. */
   received(message: Message): void {
     if (message.type !== 'append') return;
-    for (const { data } of message.entries) if (data[0] === PUBLICATION_TAG) this.#isStale = true;
+    for (const { data } of message.entries) if (isPublication(data)) this.#isStale = true;
   }
 
   /**

@@ -19,6 +19,7 @@ import {
   parsed,
   shaped,
 } from '../common/json-shape.js';
+import { encodeJsonEntry, jsonOfEntry } from '../common/log-entries.js';
 import { type CheckRecord, withinConfig } from './check-record.js';
 import { type Force, type Forcing, isForcing, storedForces, withForce } from './forces.js';
 import type { OriginStamp } from './origin.js';
@@ -154,26 +155,17 @@ export function removalContext(removal: Removal, clusterVersion: number): Uint8A
   return removal.severed ? SEVERED_CONTEXT : new Uint8Array(0);
 }
 
-/**
- * First byte of a log entry that updates a member's name or addresses (a Publication). Store commands start with a version byte instead.
- */
-export const PUBLICATION_TAG = 0xfe;
-
 export function encodeMembers(members: readonly RecordedMember[]): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(members));
 }
 
 export function encodePublication(publication: Publication): Uint8Array {
-  const json = new TextEncoder().encode(JSON.stringify(publication));
-  const data = new Uint8Array(json.length + 1);
-  data[0] = PUBLICATION_TAG;
-  data.set(json, 1);
-  return data;
+  return encodeJsonEntry('publication', publication);
 }
 
 /** Returns undefined for a malformed entry, which all members then ignore. */
 export function decodePublication(data: Uint8Array): Publication | undefined {
-  return shaped(data.subarray(1), PUBLICATION);
+  return shaped(jsonOfEntry('publication', data), PUBLICATION);
 }
 
 export class Directory {

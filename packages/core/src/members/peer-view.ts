@@ -3,7 +3,8 @@
  * add fields.
  */
 import { type MemberId, type Raft } from '@quorate/raft';
-import { type Directory, decodePublication, PUBLICATION_TAG, type Publication } from './directory.js';
+import { isPublication } from '../common/log-entries.js';
+import { type Directory, decodePublication, type Publication } from './directory.js';
 
 export interface KnownMember {
   readonly id: MemberId;
@@ -81,7 +82,7 @@ export function unappliedPublications({ core: { log } }: Traced): Publication[] 
   const found: Publication[] = [];
   for (let index = log.applied + 1; index <= log.lastIndex; index += 1) {
     const { type, data } = log.entry(index);
-    if (type !== 'normal' || data[0] !== PUBLICATION_TAG) continue;
+    if (type !== 'normal' || !isPublication(data)) continue;
     const publication = decodePublication(data);
     if (publication !== undefined) found.push(publication);
   }

@@ -19,9 +19,9 @@ import {
 import { type Applied, commandIn, type FrozenStore, Store, type StoreLoader, type StoreOptions } from '@quorate/store';
 import type { Origin } from '@quorate/transport/wire';
 import type { EntryRun } from '@quorate/wal';
-import { dateIn, raisedTo } from '../common/log-entries.js';
-import { checkEntryKind, decodeCheckResult } from '../members/check-record.js';
-import { Directory, decodePublication, PUBLICATION_TAG } from '../members/directory.js';
+import { dateIn, type EntryKind, entryKind, raisedTo } from '../common/log-entries.js';
+import { decodeCheckResult } from '../members/check-record.js';
+import { Directory, decodePublication } from '../members/directory.js';
 import { OWN_ORIGIN, originAfter, originOfLoaded } from '../members/origin.js';
 import { encodeHead, StateStream } from './state-stream.js';
 import type { CommandKind, WorkMeter } from './work-meter.js';
@@ -125,28 +125,9 @@ export class StateMachine {
   }
 
   #applyDecoded(data: Uint8Array, resultsMax: number, mayPostpone: boolean): AppliedCommand | undefined {
-    if (data.length === 0) return undefined;
-    if (data[0] === PUBLICATION_TAG) {
-      const publication = decodePublication(data);
-      if (publication !== undefined) this.directory.applyPublication(publication);
-      return undefined;
-    }
-    if (checkEntryKind(data) !== undefined) {
-      const record = decodeCheckResult(data);
-      if (record === undefined) return undefined;
-      this.directory.applyCheck(record, this.#config);
-      this.origin = originAfter(this.origin, record);
-      return undefined;
-    }
-    const version = raisedTo(data);
-    if (version !== undefined) {
-      this.store.raiseClusterVersion(version);
-      return undefined;
-    }
-    const second = dateIn(data);
-    if (second !== undefined) {
-      this.store.dates.note(second, this.store);
-      this.store.numbered.expire();
+    const kind = entryKind(data);
+    if (kind !== 'command') {
+      this.#applyNonCommand(kind, data);
       return undefined;
     }
     const command = commandIn(this.#platform, data);
@@ -166,6 +147,33 @@ export class StateMachine {
       hasTooManyEvents,
       walks,
     };
+  }
+
+  #applyNonCommand(kind: Exclude<EntryKind, 'command'>, data: Uint8Array): void {
+    switch (kind) {
+      case 'publication': {
+        const publication = decodePublication(data);
+        if (publication !== undefined) this.directory.applyPublication(publication);
+        break;
+      }
+      case 'check-result': {
+        const record = decodeCheckResult(data);
+        if (record === undefined) break;
+        this.directory.applyCheck(record, this.#config);
+        this.origin = originAfter(this.origin, record);
+        break;
+      }
+      case 'version':
+        this.store.raiseClusterVersion(raisedTo(data) as number);
+        break;
+      case 'date':
+        this.store.dates.note(dateIn(data) as number, this.store);
+        this.store.numbered.expire();
+        break;
+      case 'empty':
+      case 'check':
+        break;
+    }
   }
 
   /** Applies a configuration entry. The `config` argument is the resulting configuration, as computed by Raft. */
