@@ -45,7 +45,7 @@ export const operators: readonly Mutant[] = [
     name: 'earlier-move-believed',
     planted: 'peers: an address in the log replaces a later one, under which the member has introduced itself',
     kind: 'liveness',
-    edits: [inCore('members/peers', 'if (this.#introduced.get(id) === from)', 'if (from !== to)')],
+    edits: [inCore('members/peers', 'if (state.reportedAddress === from)', 'if (from !== to)')],
     test: coreTest('members/peers'),
   },
   {

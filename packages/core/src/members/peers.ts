@@ -9,34 +9,40 @@ import type { Clock, Network, PeerAddress, PeerHandshake } from '@quorate/io';
 import { type ConfigState, configMembers, type MemberId } from '@quorate/raft';
 import type { Directory } from './directory.js';
 
+class PeerState {
+  /** The address in the member list as of the last update, kept to detect address changes. */
+  listedAddress: string | undefined;
+  /** The address from the peer's handshake, or from another member. */
+  reportedAddress: string | undefined;
+  /** Addresses that the member list has replaced. They are ignored in a handshake. */
+  readonly formerAddresses = new Set<string>();
+  /** The highest protocol version that the peer supports, from its latest handshake. */
+  version: number | undefined;
+  directoryId: number | undefined;
+  /** The time at which the peer connected, and the tick of its last message. Undefined while it is disconnected. */
+  connection: { readonly sinceMs: number; heardTick: number } | undefined;
+  /** True if the connection broke, and the peer has sent nothing since. */
+  isUnreachable = false;
+  /** True if the connection broke, and the peer has not acknowledged this member as its leader since. */
+  isCutOff = false;
+  ackCount = 0;
+  lastAckTick = 0;
+  /** The tick at which to disconnect a removed member. */
+  disconnectTick: number | undefined;
+}
+
 export class Peers {
   readonly #self: MemberId;
   readonly #network: Network;
   readonly #clock: Clock;
   readonly #initial: readonly PeerAddress[];
-  readonly #introduced = new Map<MemberId, string>();
-  readonly #met = new Set<MemberId>();
-  /** Each member's address in the directory as of the last update, kept to detect address changes. */
-  readonly #listed = new Map<MemberId, string>();
-  readonly #unreachable = new Set<MemberId>();
-  /** Peers whose connection broke, and that have not acknowledged this member as their leader since. */
-  readonly #cutOff = new Set<MemberId>();
-  /** For each peer, the number of its acknowledgements and the tick of the latest. */
-  readonly #acknowledgements = new Map<MemberId, { count: number; tick: number }>();
-  /** For each connected peer, the time at which it connected and the tick at which it last sent a message. */
-  readonly #contacts = new Map<MemberId, { readonly sinceMs: number; heardTick: number }>();
-  #nowTick = 0;
-  /** The highest protocol version that each member supports, from its latest handshake. */
-  readonly #versions = new Map<MemberId, number>();
-  /** The mark of each peer's data directory (directory-marks.ts), from its latest handshake. */
-  readonly marks: Map<MemberId, number | undefined> = new Map();
-  /** Peers that report that this member was removed. */
-  readonly #removalReporters = new Set<MemberId>();
-  /** Each member's previous addresses. An address in a handshake is ignored if it is one of these. */
-  readonly #outdated = new Map<MemberId, Set<string>>();
   readonly #graceTicks: number;
-  /** Removed members that are still connected, and the tick at which to disconnect each. */
-  readonly #departing = new Map<MemberId, number>();
+  readonly #peers = new Map<MemberId, PeerState>();
+  // These two are not in PeerState, because the stop conditions read them as sets at every tick.
+  readonly #met = new Set<MemberId>();
+  readonly #removalReporters = new Set<MemberId>();
+  #hasSeenMemberList = false;
+  #nowTick = 0;
   #connected: readonly PeerAddress[] = [];
 
   /** `graceTicks` is how long a removed member stays connected, so that it can learn of its removal and receive outstanding replies. */
@@ -59,16 +65,17 @@ export class Peers {
 
   /** Records a peer's handshake. Returns true if the handshake reports a new address. */
   introduced({ peer, version, mark }: PeerHandshake): boolean {
-    this.marks.set(peer.id, mark);
+    const state = this.#stateOf(peer.id);
+    state.directoryId = mark;
+    state.version = version;
     this.#met.add(peer.id);
-    this.#versions.set(peer.id, version);
-    this.#contact(peer.id);
+    this.#contact(state);
     if (peer.address === '') return false;
     // Ignore an address that the member directory has since replaced. A peer whose address was changed keeps reporting the old, unreachable
     // address until the peer applies that change.
-    if (this.#outdated.get(peer.id)?.has(peer.address) === true) return false;
-    if (this.#introduced.get(peer.id) === peer.address) return false;
-    this.#introduced.set(peer.id, peer.address);
+    if (state.formerAddresses.has(peer.address)) return false;
+    if (state.reportedAddress === peer.address) return false;
+    this.#setReportedAddress(peer.id, peer.address);
     return true;
   }
 
@@ -80,8 +87,8 @@ export class Peers {
   located({ id, address }: PeerAddress): boolean {
     const present = this.#connected.find((peer) => peer.id === id);
     if (id === this.#self || present?.address === address) return false;
-    if (present !== undefined && this.#contacts.has(id)) return false;
-    this.#introduced.set(id, address);
+    if (present !== undefined && this.#hasConnection(id)) return false;
+    this.#setReportedAddress(id, address);
     return true;
   }
 
@@ -91,7 +98,7 @@ export class Peers {
    */
   isLost(leader: MemberId, ticks: number): boolean {
     if (leader === this.#self || this.isHeardAfter(leader, this.#nowTick - ticks)) return false;
-    return this.#connected.length > 0 || this.#listed.size === 0;
+    return this.#connected.length > 0 || !this.#hasSeenMemberList;
   }
 
   /** The members that the network keeps connections to. */
@@ -101,20 +108,22 @@ export class Peers {
 
   /** Addresses of this member and its connected peers. */
   reachedAt(ownAddress: string): Readonly<Record<MemberId, string>> {
-    const reached = this.#connected.filter(({ id }) => this.#contacts.has(id));
+    const reached = this.#connected.filter(({ id }) => this.#hasConnection(id));
     return Object.fromEntries([[this.#self, ownAddress], ...reached.map(({ id, address }) => [id, address])]);
   }
 
   lost(id: MemberId): void {
-    this.#unreachable.add(id);
-    this.#cutOff.add(id);
-    this.#contacts.delete(id);
+    const state = this.#stateOf(id);
+    state.isUnreachable = true;
+    state.isCutOff = true;
+    state.connection = undefined;
   }
 
   heardFrom(id: MemberId): void {
-    this.#unreachable.delete(id);
+    const state = this.#stateOf(id);
+    state.isUnreachable = false;
     this.#removalReporters.delete(id);
-    this.#contact(id);
+    this.#contact(state);
   }
 
   /**
@@ -122,50 +131,72 @@ export class Peers {
    * reach still dials in, and asks for votes.
    */
   acknowledgedBy(id: MemberId): void {
-    this.#cutOff.delete(id);
-    const known = this.#acknowledgements.get(id);
-    if (known === undefined) this.#acknowledgements.set(id, { count: 1, tick: this.#nowTick });
-    else {
-      known.count += 1;
-      known.tick = this.#nowTick;
-    }
+    const state = this.#stateOf(id);
+    state.isCutOff = false;
+    state.ackCount += 1;
+    state.lastAckTick = this.#nowTick;
   }
 
   /** The member has acknowledged this leader after `tick`, and its connection has held since. */
   hasAcknowledgedAfter(id: MemberId, tick: number): boolean {
-    return !this.#cutOff.has(id) && (this.#acknowledgements.get(id)?.tick ?? 0) > tick;
+    return !this.isCutOff(id) && (this.#peers.get(id)?.lastAckTick ?? 0) > tick;
   }
 
   /** The leader's form of isUnreachable(): the connection to the member broke, and the member has acknowledged nothing since. */
   isCutOff(id: MemberId): boolean {
-    return this.#cutOff.has(id);
+    return this.#peers.get(id)?.isCutOff === true;
   }
 
   /** The number of acknowledgements from each peer. */
   get acknowledgements(): Readonly<Record<MemberId, number>> {
-    return Object.fromEntries(this.#connected.map(({ id }) => [id, this.#acknowledgements.get(id)?.count ?? 0]));
+    return Object.fromEntries(this.#connected.map(({ id }) => [id, this.#peers.get(id)?.ackCount ?? 0]));
   }
 
-  #contact(id: MemberId): void {
-    const contact = this.#contacts.get(id);
-    if (contact === undefined) this.#contacts.set(id, { sinceMs: this.#clock.nowMs(), heardTick: this.#nowTick });
-    else contact.heardTick = this.#nowTick;
+  /** The id of each peer's data directory (directory-marks.ts), from its latest handshake. */
+  get marks(): ReadonlyMap<MemberId, number | undefined> {
+    return new Map([...this.#met].map((id) => [id, this.#peers.get(id)?.directoryId]));
+  }
+
+  #stateOf(id: MemberId): PeerState {
+    let state = this.#peers.get(id);
+    if (state === undefined) {
+      state = new PeerState();
+      this.#peers.set(id, state);
+    }
+    return state;
+  }
+
+  #hasConnection(id: MemberId): boolean {
+    return this.#peers.get(id)?.connection !== undefined;
+  }
+
+  #setReportedAddress(id: MemberId, address: string): void {
+    const state = this.#stateOf(id);
+    // The network gets unlisted peers in the order in which their addresses became known, so a first address moves the peer to the end.
+    if (state.reportedAddress === undefined) this.#peers.delete(id);
+    this.#peers.set(id, state);
+    state.reportedAddress = address;
+  }
+
+  #contact(state: PeerState): void {
+    if (state.connection === undefined) state.connection = { sinceMs: this.#clock.nowMs(), heardTick: this.#nowTick };
+    else state.connection.heardTick = this.#nowTick;
   }
 
   /** The highest protocol version that a member supports; undefined if the member is not connected. */
   versionOf(id: MemberId): number | undefined {
-    return this.#contacts.has(id) ? this.#versions.get(id) : undefined;
+    return this.#hasConnection(id) ? this.#peers.get(id)?.version : undefined;
   }
 
   /** Milliseconds since the member connected. The clock measures them, because a busy member skips ticks. */
   connectedMs(id: MemberId): number {
-    const contact = this.#contacts.get(id);
+    const contact = this.#peers.get(id)?.connection;
     return contact === undefined ? 0 : this.#clock.nowMs() - contact.sinceMs;
   }
 
   /** The member is connected and has sent something after `tick`. */
   isHeardAfter(id: MemberId, tick: number): boolean {
-    return (this.#contacts.get(id)?.heardTick ?? 0) > tick;
+    return (this.#peers.get(id)?.connection?.heardTick ?? 0) > tick;
   }
 
   /** Records a peer's report that this member was removed. Returns false for a repeated report. */
@@ -182,7 +213,7 @@ export class Peers {
 
   /** True if the connection to the member broke and the member has sent nothing since. */
   isUnreachable(id: MemberId): boolean {
-    return this.#unreachable.has(id);
+    return this.#peers.get(id)?.isUnreachable === true;
   }
 
   /** Peers that have completed a handshake since this member started. A handshake proves that the peer has run and has created its log. */
@@ -192,7 +223,8 @@ export class Peers {
 
   /** True if it is time to disconnect a removed member. The caller must then call update(). */
   isUpdateDue(nowTick: number): boolean {
-    for (const untilTick of this.#departing.values()) if (untilTick <= nowTick) return true;
+    for (const { disconnectTick } of this.#peers.values())
+      if (disconnectTick !== undefined && disconnectTick <= nowTick) return true;
     return false;
   }
 
@@ -201,23 +233,21 @@ export class Peers {
     const peers = this.#members(directory, config);
     for (const peer of this.#connected) {
       if (!directory.isRemoved(peer.id)) continue;
-      const untilTick = this.#departing.get(peer.id) ?? nowTick + this.#graceTicks;
-      this.#departing.set(peer.id, untilTick);
-      if (nowTick < untilTick) peers.push(peer);
-      else this.#departing.delete(peer.id);
+      const state = this.#stateOf(peer.id);
+      state.disconnectTick ??= nowTick + this.#graceTicks;
+      if (nowTick < state.disconnectTick) peers.push(peer);
+      else state.disconnectTick = undefined;
     }
     this.#connected = peers;
     this.#network.setPeers(peers);
   }
 
-  #moved(id: MemberId, from: string, to: string): void {
+  #moved(state: PeerState, from: string, to: string): void {
     // The member directory has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because
     // it would override the directory. Keep any other handshake address: it may be newer than the directory's.
-    if (this.#introduced.get(id) === from) this.#introduced.delete(id);
-    const outdated = this.#outdated.get(id) ?? new Set();
-    outdated.add(from);
-    outdated.delete(to);
-    this.#outdated.set(id, outdated);
+    if (state.reportedAddress === from) state.reportedAddress = undefined;
+    state.formerAddresses.add(from);
+    state.formerAddresses.delete(to);
   }
 
   #members(directory: Directory, config: ConfigState): PeerAddress[] {
@@ -226,18 +256,22 @@ export class Peers {
     const members = directory.list();
     for (const { id, peerAddress } of members) {
       addresses.set(id, peerAddress);
-      const before = this.#listed.get(id);
-      if (before !== undefined && before !== peerAddress) this.#moved(id, before, peerAddress);
-      this.#listed.set(id, peerAddress);
+      const state = this.#stateOf(id);
+      const before = state.listedAddress;
+      if (before !== undefined && before !== peerAddress) this.#moved(state, before, peerAddress);
+      state.listedAddress = peerAddress;
+      this.#hasSeenMemberList = true;
     }
-    for (const [id, address] of this.#introduced) addresses.set(id, address);
+    for (const [id, { reportedAddress }] of this.#peers)
+      if (reportedAddress !== undefined) addresses.set(id, reportedAddress);
     const known = new Set(configMembers(config));
     const peers: PeerAddress[] = [];
     for (const [id, address] of addresses) {
       if (id === this.#self || directory.isRemoved(id)) continue;
       // Also include peers known only from a handshake. Such a peer may have been added by a log entry that this member has not received
       // yet.
-      if (known.has(id) || this.#introduced.has(id) || members.length === 0) peers.push({ id, address });
+      if (known.has(id) || this.#peers.get(id)?.reportedAddress !== undefined || members.length === 0)
+        peers.push({ id, address });
     }
     return peers;
   }
