@@ -1,8 +1,8 @@
 /**
- * Applies committed entries to the state machine in order, and answers their requests.
+ * Applies committed entries to the state machine in order, and completes their requests.
  *
  * Watchers receive the events of all these entries in one batch, because notifying watchers is expensive. Notifying a thousand watchers
- * takes longer than all other work in an event loop turn.
+ * takes longer than all other work in a turn of the main loop.
  */
 import type { Entry } from '@quorate/raft';
 import type { Raft } from '@quorate/raft/internal';
@@ -33,12 +33,15 @@ export interface ApplierOwner {
   readonly work: WorkMeter;
   /** Maximum number of key-values in the response to one command. */
   readonly resultsMax: number;
-  /** Bytes of work (packages/store/src/write/cost.ts) after which a turn applies no further entry. */
+  /**
+   * Budget of one turn of the main loop: no further entry is applied after this much work, measured in bytes
+   * (packages/store/src/write/cost.ts).
+   */
   readonly workBytesMax: number;
   applyConfig(entry: Entry): void;
   /** Called when a member has published its name or addresses. */
   published(): void;
-  /** Called for any other entry that is no store command, before the next entry is applied. */
+  /** Called for any other entry that is not a store command, before the next entry is applied. */
   appliedOther(entry: Entry): void;
 }
 

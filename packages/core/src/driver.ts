@@ -63,7 +63,7 @@ export interface DriverSeams extends ReplicaSeams {
 }
 
 export interface DriverOwner extends Pick<ReplicaOwner, 'faulted' | 'leaderChanged' | 'turnEnded' | 'work'> {
-  /** Called when the member cannot go on. The owner must call stop(), and release the network, the files and the data directory's lock. */
+  /** Called when the member cannot go on. The callee must call stop(), and release the network, the files and the data directory's lock. */
   halted(reason: HaltReason): void;
 }
 
@@ -154,7 +154,7 @@ export class Driver implements NetworkInput {
   }
 
   gone(peer: MemberId): void {
-    // An idle member first runs its overdue ticks. It then needs the next ones on time, because it may suspect its leader.
+    // An idle member first runs its overdue ticks. It then stops batching ticks, because it may have to start an early election.
     if (this.#together > 0) this.#wake();
     this.#run(() => this.replica.gone(peer));
     if (this.#together === 0 || this.replica.ticksTogether > 0) return;
@@ -233,7 +233,7 @@ export class Driver implements NetworkInput {
     });
   }
 
-  /** Wraps the network to drop outgoing frames while ownership of the data directory is in doubt. The protocol tolerates lost frames. */
+  /** Wraps the network to drop outgoing frames while ownership of the data directory is unconfirmed. The protocol tolerates lost frames. */
   #guarded(network: Network): Network {
     const ownership = this.#ownership;
     if (ownership === undefined) return network;

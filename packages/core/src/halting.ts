@@ -37,7 +37,7 @@ export class Halting {
       storeDuties.reasonToStop ??
       quarantine.reasonToStop ??
       reasonToStop(options, state(), raft, peers.met, disputedBy);
-    // A removed member stops only after its forwarded requests are answered. One of them may be the removal request itself, whose client
+    // A removed member stops only after its forwarded requests have completed. One of them may be the removal request itself, whose client
     // needs the response.
     return reason === removed && requests.forwarded > 0 ? undefined : reason;
   }

@@ -43,7 +43,7 @@ export class Outbox {
    */
   sendReady({ messages, committedEntries }: Ready, nowTick: number): void {
     if (messages.length === 0) return;
-    // Tell followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
+    // Notify followers at once when a configuration change is committed. Any delay would hold up the next configuration change, which waits
     // until all members have seen the previous one.
     const mayWait = committedEntries.length > 0 && committedEntries.every(({ type }) => type === 'normal');
     const asksAll = this.#owner.turns.isQuiet && !this.#owner.isEncrypted;
@@ -55,7 +55,7 @@ export class Outbox {
         sent += 1;
       }
     }
-    // Send the queued frames now, so that peers can work while this member writes its log or answers clients.
+    // Send the queued frames now, so that peers can work while this member writes its log or responds to clients.
     if (sent > 0) this.#owner.network.flush();
     if (sent < messages.length) this.#owner.requestPostponed();
   }
@@ -79,7 +79,7 @@ export class Outbox {
   }
 
   sendPeer(to: MemberId, message: PeerMessage): void {
-    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot answer its
+    // Before replying to a forwarded request, send any postponed commit index to the forwarding member. That member cannot respond to its
     // client until it has learned the commit index and applied the entry.
     if (message.kind === 'forward-reply') this.notices.sendTo(to);
     this.#owner.turns.messagesSent += 1;

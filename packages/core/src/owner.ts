@@ -1,4 +1,4 @@
-/** A replica's external dependencies: the I/O interfaces (seams) and the owner that drives it. */
+/** A replica's external dependencies: the I/O interfaces, and the object that drives it. */
 
 import type { Calendar, Clock, Disk, DiskError, Network, Platform, Random, Tracer } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';

@@ -1,5 +1,5 @@
 /**
- * The main loop of a cluster member. It does all its I/O through injected interfaces, called seams.
+ * The main loop of a cluster member. It does all its I/O through injected interfaces.
  *
  * One iteration of the loop is a turn. An input (a request, a frame from a peer, a tick or a finished disk write) only updates state and
  * asks for a turn. The turn handles all inputs so far by processing ONE batch of Raft's output, called a Ready:
@@ -7,7 +7,7 @@
  *   inputs ... -> turn:  all waiting reads share one read index
  *                        send Ready.messages                      followers write while this member writes (thesis 10.2.1)
  *                        snapshot, hardState, entries -> wal      one write and one sync for all of it (group commit)
- *                        committedEntries -> state machine        answer requests, notify watchers
+ *                        committedEntries -> state machine        complete requests, notify watchers
  *                        readStates -> serve reads that are due
  *   write ended ->       send messagesAfterPersist, call raft.persisted
  *
@@ -281,7 +281,10 @@ export class Replica implements NetworkInput {
     return this.#halted;
   }
 
-  /** Sets the listener that is called before a date entry is applied, when the state has all writes of the second before. */
+  /**
+   * Sets the listener that is called before a date entry (a wall-clock timestamp) is applied, when the state has all writes of the previous
+   * second.
+   */
   beforeDate(listener: () => void): void {
     this.#applier.beforeDate = listener;
   }
@@ -343,7 +346,7 @@ export class Replica implements NetworkInput {
     this.#peers.lost(peer);
     if (peer === this.#raft.leader) this.#leaderless.deaf.disconnected(peer);
     this.#raft.reportUnreachable(peer);
-    // A peer does not answer a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
+    // A peer does not respond to a removed member. So if this member has been removed, fail the commands that it forwarded to the peer.
     // Otherwise keep them pending: this member will ask the peer for their status.
     if (this.#state.directory.isRemoved(this.#options.memberId)) this.#requests.giveUp(peer);
     else this.#requests.disconnected(peer);
@@ -360,7 +363,7 @@ export class Replica implements NetworkInput {
     if (!this.#hasToStop() && isNew) this.#updatePeers();
   }
 
-  /** Answers a membership query. `about` is the member id that the querying process intends to use. */
+  /** Responds to a membership query. `about` is the member id that the querying process intends to use. */
   peerView(about: MemberId): PeerView {
     const heardOf = [...this.#peers.met, ...tracesIn(this.#raft), ...this.directories.marks.map(({ id }) => id)];
     return peerViewOf(this.#options, this.#state.directory, heardOf, about, this.reachedAt);

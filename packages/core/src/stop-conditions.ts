@@ -81,7 +81,7 @@ export function impostorOf({ memberId, directoryOfGivenId }: Self, directory: Di
 /**
  * Returns a failure if this member must stop because `peer` knows its id with another data directory. A member whose own log confirms its
  * directory keeps running, as does a restored one: the peer may be a leftover, which must not stop a working cluster. A sole voter confirms
- * itself, though, so it still stops for a stranger.
+ * itself, though, so it still stops for an unknown peer.
  */
 function disputeOf(
   { memberId, directoryOfGivenId }: Self,

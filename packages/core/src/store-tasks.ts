@@ -1,6 +1,6 @@
 /**
- * Store maintenance that the leader proposes: lease expiry, compactions, alarms and cluster version upgrades. Only one proposal of each
- * kind is in progress at a time.
+ * The store's background tasks that the leader proposes: lease expiry, compactions, alarms and cluster version upgrades. Only one proposal
+ * of each kind is in progress at a time.
  *
  * Every member, leader or not, also samples the size of its history and reports to the leader which revisions its watchers need.
  */
@@ -146,7 +146,7 @@ export class StoreDuties {
   historyRoomOf(revision: number): HistoryRoom {
     const store = this.#owner.store();
     const room = this.#history.roomOf(store, revision);
-    // Deletions from a full store use up its reserve, and the leader then compacts all history.
+    // Deletions from a full store use up the reserve above the quota, and the leader then compacts all history.
     return this.quotaBytes >= 0 && store.bytes > this.quotaBytes ? { ...room, bytes: 0 } : room;
   }
 
@@ -202,7 +202,7 @@ export class StoreDuties {
       this.dateEntries.versionProposed();
       this.#owner.requestTurn();
     }
-    // A restore and a raised revision leave no dates.
+    // A restore and a revision bump leave no record of wall-clock times, so start one.
     if (store.dates.latestMs === undefined) this.dateEntries.propose();
     this.#compact(store);
     this.#reviewAlarms(store, isNew);
@@ -213,7 +213,7 @@ export class StoreDuties {
     return this.#version.isEarly(data);
   }
 
-  /** True if every member whose release counts is connected. */
+  /** True if all members that must support a new cluster version are connected. */
   get knowsAllVersions(): boolean {
     return this.#version.knowsAllVersions;
   }
@@ -228,7 +228,9 @@ export class StoreDuties {
     return this.#quota.bytesMax;
   }
 
-  /** Whether the store has every write that a caller may know of, such as the deletion of a limit's keys, and all time that has passed. */
+  /**
+   * Whether the store has applied every committed write, such as a rate limit's reset, and every correction of its time after an outage.
+   */
   #isCurrent(data: Uint8Array): boolean {
     const { commit, core } = this.#owner.raft;
     return this.stampMs(data) !== undefined && core.log.applied >= commit && this.#marksUnderWay === 0;

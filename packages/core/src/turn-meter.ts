@@ -1,15 +1,15 @@
 /**
- * Measures how long each turn of a member's event loop takes, and reports the work done in long turns.
+ * Measures how long each turn of a member's main loop takes, and reports the work done in long turns.
  *
  * Clients and other members wait while a turn runs, so each part of a turn has a limit on its work or its duration. This meter shows
  * whether the limits hold. Measuring a turn costs two readings of the clock and a few additions.
  */
 import type { Clock, Tracer } from '@quorate/io';
 
-/** An event loop turn or a tick is reported if it takes longer than this many milliseconds. */
+/** A turn of the main loop or a tick is reported if it takes longer than this many milliseconds. */
 export const SLOW_TURN_MS = 50;
 
-/** A member counts as lightly loaded after this many consecutive event loop turns that each handled at most one entry or read. */
+/** A member counts as lightly loaded after this many consecutive main loop turns that each handled at most one entry or read. */
 const QUIET_TURNS = 16;
 /** A member also counts as lightly loaded after this many milliseconds without work. */
 const QUIET_MS = 20;
@@ -19,7 +19,7 @@ export class TurnMeter {
   readonly #trace: Tracer;
   readonly #observe: (milliseconds: number) => void;
   #begunMs = 0;
-  // Counters for the work done in the current event loop turn.
+  // Counters for the work done in the current main loop turn.
   entriesAppended = 0;
   entriesApplied = 0;
   messagesSent = 0;
@@ -35,17 +35,17 @@ export class TurnMeter {
   slowTotal = 0;
   #isRunning = false;
   #quietTurns = 0;
-  /** The time at which the last non-idle event loop turn ended. */
+  /** The time at which the last non-idle main loop turn ended. */
   #workedMs = 0;
 
-  /** `observe` is called with the duration of every event loop turn. */
+  /** `observe` is called with the duration of every main loop turn. */
   constructor(clock: Clock, trace: Tracer, observe: (milliseconds: number) => void) {
     this.#clock = clock;
     this.#trace = trace;
     this.#observe = observe;
   }
 
-  /** True while the member is running a turn of its event loop, or a tick. */
+  /** True while the member is running a turn of its main loop, or a tick. */
   get isRunning(): boolean {
     return this.#isRunning;
   }
@@ -55,7 +55,7 @@ export class TurnMeter {
     return this.#begunMs;
   }
 
-  /** True under light load: the current event loop turn and the recent ones each handled at most one entry or read. */
+  /** True under light load: the current main loop turn and the recent ones each handled at most one entry or read. */
   get isQuiet(): boolean {
     return this.#quietTurns >= QUIET_TURNS && this.#work <= 1;
   }

@@ -1,4 +1,4 @@
-/** Builds the components of a member that need many others, and gives each its narrow view of them. */
+/** Builds the components of a member that have many dependencies, and passes each only the interface that it needs. */
 
 import type { DiskError } from '@quorate/io';
 import type { MemberId } from '@quorate/raft';
@@ -73,7 +73,7 @@ export function makeSnapshots(parts: Parts, newest: SnapshotFile | undefined): S
   });
 }
 
-/** Builds the components that pass the leadership on. */
+/** Builds the components that transfer the leadership. */
 export function makeSuccession(parts: Parts): { readonly priorities: Priorities; readonly departure: Departure } {
   const { options, seams, raft, peers, outbox, state } = parts;
   const differs = (member: MemberId): boolean => state().directory.differs(member);

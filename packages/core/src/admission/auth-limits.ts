@@ -20,7 +20,7 @@ const ITEM_BYTES = 100;
 export class AuthLimits {
   readonly #bytesMax: number;
   #leasesMax: number;
-  /** The changes that this member has proposed as leader, and that may not be applied yet. */
+  /** The changes to users and roles that this member has proposed as leader, and that may not be applied yet. */
   #proposed: { readonly index: number; readonly bytes: number }[] = [];
 
   constructor({ heapQuotaBytes = Number.POSITIVE_INFINITY, userLeasesMax = Number.POSITIVE_INFINITY }: QuotaOptions) {

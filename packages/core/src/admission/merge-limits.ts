@@ -1,12 +1,12 @@
 /**
- * The leader's limits on the merges of one command. Every member applies them in one turn, in which it sends no heartbeat.
+ * The leader's limits on the JSON merges of one command. Every member applies them in one turn, in which it sends no heartbeat.
  *
  * The state machine does not enforce the limits, because existing logs must replay with the same results.
  */
 import type { Key, PutOperation, Store } from '@quorate/store';
 import { type Failure, failure } from '../common/failure.js';
 
-/** Most properties outside arrays, in the patches and the values together. A merge indexes those, in about 2 µs each. */
+/** Maximum number of JSON properties outside arrays, in the patches and the values together. A merge indexes those, in about 2 µs each. */
 const PROPERTIES_MAX = 50_000;
 /** Length of the shortest property, `"":0,`. */
 const PROPERTY_BYTES_MIN = 5;
@@ -14,7 +14,7 @@ const VALUE_BYTES_MAX = 4 * 1024 * 1024;
 
 const [QUOTE, COLON, OPEN_ARRAY, BACKSLASH, CLOSE_ARRAY] = [0x22, 0x3a, 0x5b, 0x5c, 0x5d];
 
-/** What the pending entries may do to a key's value. */
+/** Bounds on a key's value after the unapplied log entries. */
 export interface PendingValues {
   presentBytes(key: Key): number;
   mayGrow(key: Key): boolean;
@@ -33,7 +33,7 @@ function propertiesIn(json: Uint8Array): number {
   return count;
 }
 
-/** Returns `wait` if the values are large, and not known before the pending entries are applied. */
+/** Refuses JSON merges that are too large. Returns `wait` if the values are large, and depend on unapplied entries. */
 export function checkMerges(
   store: Store,
   merges: readonly PutOperation[],

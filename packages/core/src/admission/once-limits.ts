@@ -1,6 +1,7 @@
 /**
- * The leader's rules for the markers of `once`. A permission on a single key lets a user put any number of that key's markers. So these
- * markers must end, and no user's markers may take more memory than the store has left for everybody else.
+ * The leader's rules for the markers of `once`, the keys that record an idempotent write. A permission on a single key lets a user put any
+ * number of that key's markers. So these markers must expire, and no user's markers may take more memory than the store has left for
+ * everybody else.
  *
  * The state machine does not enforce the rules, because existing logs must replay with the same results.
  */
@@ -12,7 +13,7 @@ import { type Failure, failure, type Result, success } from '../common/failure.j
 
 /** Longest time to live of a marker's lease. Every release of the client asks for 20 minutes. */
 export const TTL_SECONDS_MAX = 3_600;
-/** No key owns this key, so only a permission that names the markers covers it. */
+/** A put that tests for permission on the whole marker prefix. This key belongs to no user key, so it inherits no permission. */
 const ANY_MARKER = putOf(MARKERS, new Uint8Array(0));
 
 const MUST_END = failure(
@@ -21,10 +22,13 @@ const MUST_END = failure(
   `a key below ${MARKERS} is a record of once: it needs a plain put with a lease that this user was granted for at most ${TTL_SECONDS_MAX} s`,
 );
 
-/** Every release of the client answers this error by asking for a lease of its own, as it must after authentication was enabled. */
+/** Every release of the client reacts to this error by asking for a lease of its own, as it must after authentication was enabled. */
 const NO_OWN_LEASE: Result<ErrorResponse> = success({ kind: 'error', code: 'lease-not-found' });
 
-/** Refuses markers that would not end, or would not count for their author. A user who was granted the markers' prefix may put any key there. */
+/**
+ * Refuses `once` markers that would not expire, or would not count towards their author's limit. A user who was granted the markers' prefix
+ * may put any key there.
+ */
 export function checkMarkerLeases(
   store: Store,
   { author, puts }: MarkerPuts,
@@ -41,10 +45,13 @@ export function checkMarkerLeases(
   return undefined;
 }
 
-/** Refuses a user whose markers, with the `pending` ones, take more than is `free`. A lone user thus gets half of the room. */
+/**
+ * Refuses a user whose `once` markers, including the `pending` ones, use more memory than is `free`. A single user can thus fill half of
+ * the space.
+ */
 export function checkMarkerRoom(store: Store, user: string, pending: MarkerUse, free: MarkerUse): Failure | undefined {
   if (store.auth.users.get(user)?.roles.includes(ROOT) === true) return undefined;
-  // A store that is full refuses everybody, with the error that applications expect.
+  // Leave a full store to the quota check, which returns the no-space error that applications expect.
   if (store.alarms().some(({ alarm }) => alarm === 'no-space')) return undefined;
   for (const kind of ['bytes', 'heapBytes'] as const) {
     const [used, left] = [store.usageOf(user).markers[kind] + pending[kind], Math.max(0, Math.floor(free[kind]))];

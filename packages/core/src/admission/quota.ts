@@ -8,17 +8,17 @@
  * The first write that exceeds the quota raises the alarm. The leader proposes the alarm and then the write, so that the alarm is already
  * visible when the client gets the error. The state machine rejects that write, unless it is a lease grant.
  *
- * A write is charged the most that it can store (packages/store/src/write/cost.ts). The leader reserves that cost until the write is applied, so pending writes
- * cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to end, because they are only
- * upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
+ * A write is charged the most that it can store (packages/store/src/write/cost.ts). The leader reserves that cost until the write is
+ * applied, so pending writes cannot take the store beyond the quota. A write that does not fit beside the reservations waits for them to
+ * end, because they are only upper bounds. Concurrent writes thus raise the alarm no sooner than the same writes would in sequence.
  *
- * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction is
- * refused without an alarm, because the store has room for all other writes.
+ * A transaction that copies many values can cost far more than any request. While the largest request would still fit, such a transaction
+ * is refused without an alarm, because the store has space for all other writes.
  *
- * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such a write asks for
- * the reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted
- * early, because it would otherwise use up the reserve. A write that asks for the reserve and adds nothing only requests that compaction,
- * as a queue does before it deletes results.
+ * Some writes add a little in order to free more: a queue's worker must claim a job before it can delete the job. Such a write asks for the
+ * reserve (QUOTA_RESERVE_BYTES), and passes the alarm as long as it fits there. The history that these writes leave is compacted early,
+ * because it would otherwise use up the reserve. A write that asks for the reserve and adds nothing only requests that compaction, as a
+ * queue does before it deletes results.
  *
  * Rate limits would fill any quota with the keys of allowed calls. They are refused earlier, without an alarm (rate-limit-memory.ts).
  *
@@ -29,7 +29,8 @@
  * with a larger limit would stop all writes.
  *
  * The alarm is cleared automatically when usage falls below a fraction of the quota (QUOTA_CLEAR) and the rejected write would fit. Without
- * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had room, the alarm stays active.
+ * this margin, the next put would raise the alarm again. If an operator raised the alarm while the store had free space, the alarm stays
+ * active.
  */
 import { type Alarm, type Cost, type ErrorResponse, type Store } from '@quorate/store';
 import {
@@ -62,7 +63,7 @@ export class Quota {
   #mine = new Set<number>();
   /** Size in bytes of the write that triggered the no-space alarm; 0 if this leader has not raised the alarm. */
   #lackedBytes = 0;
-  /** Whether a write has needed more than half of the reserve, or has requested a compaction, since the last compaction. */
+  /** Whether a write has needed more than half of QUOTA_RESERVE_BYTES, or has requested a compaction, since the last compaction. */
   #isReserveLow = false;
 
   constructor(options: QuotaOptions, store: Store) {
@@ -85,7 +86,10 @@ export class Quota {
     return this.#heapBytesMax;
   }
 
-  /** Returns the room beside the `reserved` cost of pending writes. The history counts as room, because a compaction frees it. */
+  /**
+   * Returns the free space after subtracting the `reserved` cost of pending writes. The history counts as free, because a compaction frees
+   * it.
+   */
   roomOf(store: Store, reserved: Amounts): Pick<Amounts, 'bytes' | 'heapBytes'> {
     if (this.#bytesMax < 0) return { bytes: Number.POSITIVE_INFINITY, heapBytes: Number.POSITIVE_INFINITY };
     return {
@@ -120,7 +124,10 @@ export class Quota {
     return 'full';
   }
 
-  /** Whether the history must go, to make room in the reserve. It stays if the store has room, however much a write has asked for. */
+  /**
+   * Whether to compact all history to free the reserve above the quota. False while the store has free space, however much a write has
+   * asked for.
+   */
   isReserveLow(store: Store): boolean {
     this.#isReserveLow &&= !this.#hasSpace(store, 0);
     return this.#isReserveLow;
@@ -131,7 +138,7 @@ export class Quota {
     this.#isReserveLow = false;
   }
 
-  /** Call this when the leader's own alarm has been applied. The sweep may make room before review() has seen the store full. */
+  /** Call this when the leader's own alarm has been applied. The sweep may free space before review() has seen the store full. */
   raised(member: number): void {
     this.#mine.add(member);
   }

@@ -1,8 +1,9 @@
 /**
- * Bounds the memory of rate limits, which would otherwise fill any quota. Only the leader asks, before it proposes a check.
+ * Bounds the memory of rate limits, which would otherwise fill any quota. The leader applies this bound before it proposes a rate-limit
+ * check.
  *
- * A check may add a key while all limits together take less than a share of the room that other data leaves. The share depends on the
- * check, so that those who use up one share leave a reserve to the others.
+ * A check may add a key while all limits together take less than a share of the space that other data leaves. The share depends on the
+ * algorithm and the user, so that callers who exhaust one share leave space for the others.
  */
 import type { Author, PutOperation, Store } from '@quorate/store';
 import { keyRangeOf, prefixInterval } from '@quorate/store/keyspace/key-ranges';
@@ -15,10 +16,13 @@ import { countLatest } from '@quorate/store/read/read-view';
 const WINDOW_SHARE = 0.5;
 const ONE_KEY_SHARE = 0.55;
 const LIGHT_USER_SHARE = 0.65;
-/** Largest fraction of the keys of all limits that a light user has. */
+/** A user counts as light, and gets the largest share, with at most this fraction of all rate-limit keys. */
 const LIGHT_USER_KEYS: number = 1 / 16;
 
-/** Approximate memory of a slot without its key. Its record, with the lease and a TTL as the value, takes about 20 bytes. */
+/**
+ * Approximate memory of a slot (one call counted by a sliding window), without its key. Its record, with the lease and a TTL as the value,
+ * takes about 20 bytes.
+ */
 const TAKEN_BYTES: number = KEY_OVERHEAD_BYTES + VERSION_OVERHEAD_BYTES + 20 + PACKED_LEASE_BYTES;
 const TAKEN_HEAP_BYTES: number = KEY_OVERHEAD_BYTES + PACKED_LEASE_HEAP_BYTES;
 
@@ -27,7 +31,7 @@ interface Usage {
   readonly heapBytes: number;
 }
 
-/** Whether a command's checks fit, if the quota has so much `free`. */
+/** Whether the keys that these rate-limit checks add fit into their share. `free` is the unused part of the quota. */
 export function hasRoomForLimits(store: Store, puts: readonly PutOperation[], free: Usage, author?: Author): boolean {
   const beyond = puts.filter((put) => {
     const share = hasOneKey(put) ? ONE_KEY_SHARE : WINDOW_SHARE;
@@ -44,7 +48,7 @@ function isWithin(share: number, store: Store, { key }: PutOperation, free: Usag
   if (fits(usedBytes, store.heapBytes)) return true;
   const { slots, keys } = store.keyspace;
   const count = slots.keyCount;
-  // The put's key stands in for the keys of all slots. The store's totals bound the error if it is much longer than the others.
+  // Estimate all rate-limit keys by the length of this key. The store's totals bound the error if this key is much longer than the others.
   const bytes = Math.min(count * (TAKEN_BYTES + key.length), usedBytes);
   const stringBytes = key.length > PACKED_BYTES_MAX ? Math.min(count * key.length, keys.stringBytes) : 0;
   return count === 0 || fits(bytes, count * TAKEN_HEAP_BYTES + slots.reservedBytes + stringBytes);
@@ -59,11 +63,12 @@ function addsKey({ keyspace }: Store, put: PutOperation): boolean {
   const { key, update } = put;
   const { tree, versions, slots } = keyspace;
   if (hasOneKey(put)) return countLatest(tree.root, versions, { key, rangeEnd: `${key}\0` }) === 0;
-  // A limit that is reached gains no slot, and its caller needs the answer. Applying the check builds an index that is not at hand.
+  // An exhausted rate limit adds no key, and its caller needs the response. If the limit's index is not cached, applying the check builds
+  // it.
   return update?.slots === undefined || (slots.atHand(key)?.size ?? update.slots) < update.slots;
 }
 
-/** A key records no owner, so all keys of limits that a user may read count as that user's. */
+/** A key records no owner, so all rate-limit keys that a user may read count as that user's. */
 function isLightUser(store: Store, author: Author | undefined): boolean {
   const intervals = store.readableBy(author)?.within(prefixInterval(LIMITS_PREFIX));
   if (intervals === undefined) return false;

@@ -18,7 +18,7 @@ export interface PendingLog {
   entry(index: number): Entry;
 }
 
-/** One user's pending markers of `once`: their sum, and the part of each entry in the order of the log. */
+/** The memory of one user's unapplied `once` markers: the total, and each log entry's part in log order. */
 interface PendingMarkers extends MarkerUse {
   readonly entries: (MarkerUse & { readonly index: number })[];
 }
@@ -34,9 +34,12 @@ export class Reservations {
   /** Log indexes of each user's lease grants, in ascending order. A grant is refused instead of waiting, so this count must be exact. */
   readonly #grants = new Map<string, number[]>();
   readonly #markers = new Map<string, PendingMarkers>();
-  /** The log index of each grant that is too long for a marker. Behind a revocation, it replaces a short lease of the same id. */
+  /**
+   * Log index of each pending lease grant whose TTL is too long for a `once` marker. After a revocation, such a grant can replace a short
+   * lease with the same id.
+   */
   readonly #longGrants = new Map<LeaseId, number>();
-  /** The last pending check of each key of a rate limit, for each batch. */
+  /** The latest unapplied rate-limit update for each key, in each of the two batches. */
   #olderChecks: Map<Key, PutUpdate> | undefined;
   #newerChecks: Map<Key, PutUpdate> | undefined;
 
@@ -70,7 +73,7 @@ export class Reservations {
     return (this.#longGrants.get(lease) ?? 0) > applied;
   }
 
-  /** Returns the memory of the markers that `user` may put in pending entries. */
+  /** Returns the memory of the `once` markers that `user` may put in pending entries. */
   markersOf(user: string, { applied, lastIndex }: PendingLog): MarkerUse {
     const pending = this.#markers.get(user) ?? { entries: [], bytes: 0, heapBytes: 0 };
     const drop = (entry: MarkerUse | undefined): void => {
@@ -143,7 +146,10 @@ export class Reservations {
     return this.#older.growth?.has(key) === true || this.#newer.growth?.has(key) === true;
   }
 
-  /** Any pending put of a small value may have replaced the value, and every other pending put of the key may have lengthened it. */
+  /**
+   * Returns an upper bound on the length of a key's value. Any pending put of a small value may have replaced the value, and every other
+   * pending put of the key may have lengthened it.
+   */
   readonly presentBytes = (key: Key): number => {
     const [older, newer] = [this.#older, this.#newer];
     const storedBytes = this.#store().get(key)?.value.length ?? 0;

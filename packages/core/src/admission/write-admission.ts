@@ -62,7 +62,7 @@ export class WriteAdmission {
 
   /** Refuses a command that is too long, that some member may not support, or that exceeds a limit of users and roles. */
   refusalOf(data: Uint8Array): Failure | undefined {
-    // A ticket does not count: its length varies, and the caller has not asked for it.
+    // The request id does not count towards the limit: its length varies, and the caller has not asked for it.
     const bytes = data.length > COMMAND_BYTES_MAX ? bytesWithoutTicket(this.#deps.platform, data) : data.length;
     if (bytes > COMMAND_BYTES_MAX) return commandTooLarge(bytes, COMMAND_BYTES_MAX);
     const change = authChangeIn(this.#deps.platform, data);
@@ -73,8 +73,9 @@ export class WriteAdmission {
 
   /**
    * Checks a command against the quota and reserves its cost, on the leader. Rejects a command that adds data while the no-space alarm is
-   * active, a change to users or roles that exceeds their own memory limit, a lease or a marker beyond its user's limit, and a slot beyond the share of rate limits.
-   * Also responds to the check of a rate limit that is reached, and returns the bytes to propose instead if a check needs other keys.
+   * active, a change to users or roles that exceeds their own memory limit, a lease or a `once` marker beyond its user's limit, and a
+   * rate-limit key beyond the memory share of rate limits. Also responds to a check of an exhausted rate limit, and returns the bytes to
+   * propose instead if a check needs other keys.
    *
    * The first command to exceed the quota is not rejected here. Instead, this method proposes the alarm, which the state machine applies
    * before that command (see quota.ts).
@@ -82,7 +83,7 @@ export class WriteAdmission {
   checkQuota(data: Uint8Array): Result<Response> | Uint8Array | 'wait' | undefined {
     const refusal = this.#checkQuota(data);
     if (refusal === undefined || refusal instanceof Uint8Array || versionOf(data) < SINCE.sessions) return refusal;
-    // A repeated write adds nothing, and its caller needs the first result.
+    // Admit a retry of a write that is already applied: it adds no data, and its caller needs the original result.
     const command = commandIn(this.#deps.platform, data);
     return command !== undefined && this.#deps.store().numbered.isRepeated(command) ? undefined : refusal;
   }
@@ -130,15 +131,19 @@ export class WriteAdmission {
   }
 
   /**
-   * A refusal needs no log entry, and the router confirms it like a read. The checks that are still in the log can only use up more of the
-   * limit. For the same reason, an earlier attempt of this check that is among them will be refused too.
+   * Returns the response if the command checks an exhausted rate limit. That refusal needs no log entry, and the router confirms it like a
+   * read. The checks that are still in the log can only use up more of the limit. For the same reason, an earlier attempt of this check
+   * that is among them will be refused too.
    */
   #limitReached(store: Store, command: Command): Result<Response> | undefined {
     const response = limitReached(store, command, this.#deps.time.nowMs);
     return response && success(response);
   }
 
-  /** Refuses without an alarm, so that other writes go on. Earlier cluster versions charge a slot so much that half the room would be too little. */
+  /**
+   * Refuses new rate-limit keys beyond their share of memory, without an alarm, so that other writes go on. Earlier cluster versions are
+   * exempt: they charge each key so much that half the free space would be too little.
+   */
   #checkSlots(store: Store, puts: readonly PutOperation[], author: Author | undefined): Result<Response> | undefined {
     if (store.clusterVersion < SINCE.lightKeyLeases) return undefined;
     const room = this.#deps.quota.roomOf(store, this.#reservations);

@@ -15,17 +15,17 @@ export type BootStep =
   | { readonly kind: 'join'; readonly request: JoiningMember }
   /**
    * Waits up to `forMs` for a connection from a cluster that has already added this member. The result describes the connecting peer
-   * (Caller), or is undefined if no peer connected.
+   * (ConnectingPeer), or is undefined if no peer connected.
    */
   | { readonly kind: 'await-caller'; readonly forMs: number }
   /**
-   * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a Consulted object. During this step, this member
-   * answers the same query from its peers with the view in `own`.
+   * Waits for `pauseMs`, then asks each peer for its view of the cluster. The result is a PeerQueryResult object. During this step, this
+   * member responds to the same query from its peers with the view in `own`.
    */
   | ({ readonly kind: 'consult'; readonly pauseMs: number } & BootQuestion)
   /** Gives the caller a chance to prevent an empty cluster. A restore has its own guard (restoring.ts). This step has no result. */
   | { readonly kind: 'before-bootstrap'; readonly isAlone: boolean }
-  /** Looks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
+  /** Checks whether the bucket holds a backup. With `isWhole`, rebuilds its latest state. The result is a BackupAnswer. */
   | { readonly kind: 'read-backup'; readonly isWhole: boolean };
 
 /** Milliseconds for which a new member listens for a cluster that knows it. Members redial within a second (transport/src/tcp/limits.ts). */
@@ -34,7 +34,7 @@ export const CALLER_MS = 1_500;
 export type BootAnswer = undefined | JoinAnswer | CallingPeer | Consulted | BackupAnswer;
 
 export type BackupAnswer =
-  /** `again` follows a pause, if the bucket could not be read or is still being written. */
+  /** `again` means retry: the bucket could not be read or is still being written. The caller has already paused. */
   { readonly kind: 'empty' | 'present' | 'again' } | ({ readonly kind: 'rebuilt' } & RecoveredBackup);
 
 export interface RecoveredBackup {
@@ -42,7 +42,7 @@ export interface RecoveredBackup {
   readonly state: StateMachine;
   /** Id of the cluster that wrote the backup. */
   readonly clusterId: number;
-  /** Id of the cluster to make, which the restore's note in the bucket names. */
+  /** Id of the new cluster. The restore has already recorded this id in the bucket. */
   readonly newClusterId: number;
   readonly report: TraceEvents['restored'];
 }
@@ -95,16 +95,16 @@ export interface BootQuestion {
   /** The member id to look up; 0 if unknown. */
   readonly about: number;
   readonly own: PeerView;
-  /** Time limit for each response, if a second is too short. */
+  /** Timeout for each response. Default: one second. */
   readonly timeoutMs?: number;
 }
 
 export interface Consulted {
   /** The peers' responses, keyed by member id. */
   readonly views: ReadonlyMap<number, PeerView>;
-  /** Ids of the peers at whose address a server runs but gives no view, for example because TLS fails. */
+  /** Ids of the peers whose address has a running server that rejects the query, for example because TLS fails. */
   readonly refusing?: readonly number[];
-  /** Describes the errors from the peers that did not answer. */
+  /** Describes the errors from the peers that did not respond. */
   readonly problems: string;
 }
 

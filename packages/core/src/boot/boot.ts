@@ -54,7 +54,7 @@ export interface BootOptions
   readonly beginning: Beginning;
   /** See OpenOptions. */
   readonly forceNewCluster: boolean;
-  /** The date of this start, which a force records. Simulations give none. */
+  /** Wall-clock time of this start, which `forceNewCluster` records. Simulations omit it. */
   readonly dateMs?: number;
   /** Whether the member restores its backup instead of bootstrapping an empty cluster. */
   readonly restores?: boolean;
@@ -110,7 +110,7 @@ export function* boot(options: BootOptions, seams: BootSeams): Booting<Booted> {
   return { identity, peers, isListed, recovered };
 }
 
-/** Gives a data directory that belongs to no cluster its first contents. The identity is written last, and makes them valid. */
+/** Writes the initial files of a new member's data directory. The identity file is written last, and makes the others valid. */
 function* initialise(seams: BootSeams, { identity, batch, restored }: Membership, segmentBytes: number): Booting<void> {
   const { disk, trace } = seams;
   // An interrupted restore may have left a snapshot, even a complete one.
@@ -129,7 +129,7 @@ const RESTORE_ADVICE = 'if a restore was interrupted, delete the directory and r
 
 const RENAME_ADVICE =
   "start it under that name (QUORATE_NAME, quorate-etcd's --name, or the option name), or restore with --name to choose another";
-/** The name of a member that `open()` was given no name for. */
+/** The member's name if `open()` is given none. */
 const DEFAULT_NAME = 'default';
 const EMBEDDED_ADVICE = 'To serve an embedded store, see docs/operating/growing.md';
 
@@ -139,7 +139,7 @@ const ETCD_DATA =
 
 function holdsEtcdData(disk: Disk): boolean {
   try {
-    // The data directory may also be etcd's `member` itself.
+    // The data directory may also point directly at etcd's `member` subdirectory.
     return disk.list('member').includes('wal') || ['member/snap', 'snap'].some((dir) => disk.list(dir).includes('db'));
   } catch (error) {
     // A plain file named `member` cannot be listed.
@@ -189,7 +189,7 @@ function* findMembership(options: BootOptions, seams: BootSeams, identity: Ident
   }
 }
 
-/** Makes one attempt to join or create a cluster. Returns undefined if the findings about other members may be outdated. */
+/** Makes one attempt to join or create a cluster. Returns undefined if the other members' responses may be outdated. */
 function* findOnce(
   options: BootOptions,
   seams: BootSeams,
@@ -237,7 +237,7 @@ function* found(
   identity: Identity,
   { hasBelonged, restoring }: Founding,
 ): Booting<Membership | undefined> {
-  // Other members are no part of the evidence here: either the `join` callback has asked them, or there is nobody to ask.
+  // No peers are probed here: either the `join` callback has already queried them, or there are none.
   const verdict = mayBootstrap({ kind: 'alone', findings: [], isLastCall: true }, hasBelonged);
   if (verdict.kind !== 'go') throw new StartRefused(verdict.reason);
   const ids = random.stream('founding');
@@ -280,8 +280,8 @@ function* recoverInSlices(seams: BootSeams, options: WalOptions, restored?: Stat
 }
 
 /**
- * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a unit after a recovery would
- * otherwise split the new cluster at the next restart.
+ * Applies `forceNewCluster` only at the first of several starts in a row that have it. A flag that stays in a systemd unit after a recovery
+ * would otherwise split the new cluster at the next restart.
  */
 function* forceOnce(seams: BootSeams, log: WalOptions, options: BootOptions, isFresh: boolean): Booting<void> {
   const { disk, trace } = seams;

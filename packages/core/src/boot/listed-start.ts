@@ -3,7 +3,7 @@
  * etcd's `--initial-cluster`.
  *
  * Creating the cluster needs a majority, so members that start together must wait for each other. Each member polls the others for their
- * views of the cluster, and answers their polls meanwhile. may-bootstrap.ts evaluates the responses.
+ * views of the cluster, and responds to their polls meanwhile. may-bootstrap.ts evaluates the responses.
  */
 import type { Clock, PeerAddress, Tracer } from '@quorate/io';
 import type { Identity } from '@quorate/wal';
@@ -25,7 +25,7 @@ import { type BootstrapVerdict, type Joining, type JoiningPlan, judgeJoining } f
 
 /** Timeouts and pauses used while creating or joining a static cluster, in milliseconds. */
 export interface BootstrapTimes {
-  /** How long to wait for every member to answer. After that, responses from a majority are enough. */
+  /** How long to wait for every member to respond. After that, responses from a majority are enough. */
   readonly lastCallMs: number;
   /** How long to keep retrying while the cluster reports that it has not added this member. */
   readonly joinLastCallMs: number;
@@ -51,20 +51,20 @@ export const BOOTSTRAP_TIMES: BootstrapTimes = {
 };
 
 const PAUSE_FACTOR = 1.5;
-/** Interval at which a waiting member repeats its reason. */
+/** Interval at which a waiting member logs again why it waits. */
 const REMINDER_MS = 4_000;
 const UNREACHED =
   'start all members with the same --bootstrap-expect and --join, or --initial-cluster, and the same QUORATE_JOIN_TOKEN. ' +
   'Each must listen on its peer address, not only on loopback, and no firewall may block that port';
 
-/** The circumstances of a bootstrap. */
+/** Settings and facts that affect a bootstrap. */
 export interface Founding {
   readonly times: Partial<BootstrapTimes> | undefined;
   /** True if the data directory records an earlier membership. */
   readonly hasBelonged: boolean;
   /** True if the `join` callback supplied the list. */
   readonly isFromJoin?: boolean;
-  /** Set if a backup, where there is one, takes the place of an empty cluster. */
+  /** Set if the member restores an existing backup instead of creating an empty cluster. */
   readonly restoring?: Restoring | undefined;
 }
 
@@ -73,7 +73,7 @@ interface ListedSeams {
   readonly trace: Tracer;
 }
 
-/** One attempt of this member to meet the members of its list. */
+/** The state of one attempt to bootstrap with the members of a static list. */
 interface Meeting extends Omit<Founding, 'times'> {
   readonly seams: ListedSeams;
   readonly times: BootstrapTimes;
@@ -83,14 +83,17 @@ interface Meeting extends Omit<Founding, 'times'> {
   readonly question: BootQuestion;
 }
 
-/** The result of waiting for the listed members: a cluster to join, a cluster to begin or to complete, or a stale list. */
+/**
+ * The result of polling the listed members: a cluster to join, no member has data (`all-empty`), some have bootstrapped (`begun`), or a
+ * stale list.
+ */
 type Met = Joining | 'all-empty' | 'begun' | 'outdated';
 
 /**
  * Creates, restores or joins a cluster with the listed members. Throws StartRefused if this member must not start.
  *
- * A member list that came from the `join` callback can go stale, and so can the findings during a restore. In these cases this function
- * returns undefined, and the caller starts over.
+ * A member list that came from the `join` callback can go stale, and so can the peers' responses during a restore. In these cases this
+ * function returns undefined, and the caller starts over.
  */
 export function* meetListed(
   seams: ListedSeams,
@@ -125,7 +128,7 @@ export function* meetListed(
     const hasBackup = yield* founding.restoring.hasBackup();
     if (hasBackup === undefined) return undefined;
     const turn = hasBackup ? yield* awaitRestore(meeting) : undefined;
-    // The list is still good. A new one would take long to get, because a restored member has no leader before the others join.
+    // Reuse the member list. Fetching a new one would take long, because a restored member has no leader until the others join.
     if (turn === 'begun') return yield* meetListed(seams, identity, list, founding);
     if (turn === 'outdated') return undefined;
     const restorer = { ...identity, memberId: self.id };

@@ -1,6 +1,6 @@
 /**
- * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through mayBootstrap(): those of the
- * server, of `open()` and of the simulator. Two clusters can never be merged, so a member that is in doubt waits [M9].
+ * Decides whether a member with an empty data directory may bootstrap a cluster. Every bootstrap passes through mayBootstrap(): those of
+ * the server, of `open()` and of the simulator. Two clusters can never be merged, so a member that is unsure waits [M9].
  *
  * Three rules hold for every plan:
  * 1. A member that has belonged to a cluster never bootstraps another.
@@ -8,7 +8,7 @@
  * 3. No member bootstraps while a member that it asks is a candidate: one that may bootstrap alone. A candidate announces itself before
  *    it asks, so at least one of two candidates sees the other. The one with the later name withdraws, and only joins.
  *
- * An empty data directory may be new or wiped, and a member that does not answer may belong to a cluster. The plans differ in how many
+ * An empty data directory may be new or wiped, and a member that does not respond may belong to a cluster. The plans differ in how many
  * other members must be known to be empty:
  *
  *     alone      --bootstrap             a majority, because the rest are too few to have acknowledged a write
@@ -26,23 +26,23 @@ export interface Cofounder {
   readonly instance: string;
 }
 
-/** The result of asking one join address. */
+/** The result of probing one join address. */
 export type Finding =
   /** The address is this member's own. */
   | { readonly kind: 'self' }
   /** The member at the address has never belonged to a cluster. */
   | { readonly kind: 'empty'; readonly founder?: Cofounder | undefined; readonly isCandidate?: boolean }
   /**
-   * The member belongs or belonged to a cluster, or may do so: it is still reading its data, or it refuses to be asked. A bootstrap member
-   * without a leader reports its `founders`.
+   * The member belongs or belonged to a cluster, or might belong to one: it is still reading its data, or it rejects the query. A bootstrap
+   * member without a leader reports the cluster's initial members in `founders`.
    */
   | { readonly kind: 'member'; readonly founders?: readonly Cofounder[] | undefined }
   /** The address refused the connection. */
   | { readonly kind: 'absent' }
-  /** No member answered: the address timed out or does not resolve, or a proxy has nobody behind it. */
+  /** No member responded: the address timed out or does not resolve, or a proxy has no upstream server. */
   | { readonly kind: 'silent' };
 
-/** The member's configuration, with what the member has learned. `findings` are in the order of the join addresses. */
+/** The configured way to bootstrap, with the peers' responses. `findings` has one probe result for each join address, in order. */
 export type BootstrapPlan =
   | { readonly kind: 'join-only' }
   | { readonly kind: 'alone'; readonly findings: readonly Finding[]; readonly isLastCall: boolean }
@@ -56,7 +56,7 @@ export type BootstrapPlan =
       readonly kind: 'listed';
       readonly views: readonly PeerView[];
       readonly isLastCall: boolean;
-      /** True if a listed member has refused to be asked, and has not responded since. */
+      /** True if a listed member has rejected the query, and has not responded since. */
       readonly isRefused?: boolean;
     } & FoundingPlan);
 
@@ -91,7 +91,7 @@ export function mayBootstrap(plan: BootstrapPlan, hasBelonged: boolean): Bootstr
   return plan.isRefused === true ? wait(WAITING_FOR_REFUSING) : { kind: 'go', value: {} };
 }
 
-/** Whether a candidate must leave the bootstrap to another one. The instance decides between equal names. */
+/** Whether this member must let another candidate bootstrap. The lowest name wins, and the instance id breaks a tie. */
 export function mustWithdraw(self: Cofounder, findings: readonly Finding[]): boolean {
   return candidatesIn(findings).some(({ name, instance }) =>
     name === self.name ? instance < self.instance : name < self.name,
@@ -114,7 +114,8 @@ function alone(findings: readonly Finding[], isLastCall: boolean): BootstrapVerd
 
 function together(size: number, self: Cofounder, findings: readonly Finding[]): BootstrapVerdict<Bootstrap> {
   const members = findings.filter((finding) => finding.kind === 'member');
-  // A bootstrap list with this instance proves that this member was interrupted before it wrote a log, so it has never voted.
+  // A bootstrap list with this data directory's instance id proves that this member was interrupted before it wrote a log, so it has never
+  // voted.
   const written = members.find(({ founders }) => founders?.some(({ instance }) => instance === self.instance));
   if (written?.founders !== undefined) return { kind: 'go', value: { founders: written.founders } };
   const waiting = wait(`waiting for ${size} members to bootstrap a cluster`);
@@ -130,7 +131,7 @@ function together(size: number, self: Cofounder, findings: readonly Finding[]): 
   return known.length === size && known.includes(self) ? { kind: 'go', value: { founders: known } } : waiting;
 }
 
-/** Finds the setting that was copied from one machine to another, and not changed. */
+/** Describes a duplicate instance id, name or peer address, which usually comes from settings copied between machines. */
 function clashAmong(founders: readonly Cofounder[]): string | undefined {
   for (const [position, one] of founders.entries()) {
     const shares = (field: keyof Cofounder): boolean =>
@@ -145,8 +146,8 @@ function clashAmong(founders: readonly Cofounder[]): string | undefined {
 }
 
 /**
- * Merges a round of findings into the earlier ones. A member that stops answering is remembered, because its cluster outlives a restart.
- * With `isTogether`, so is a bootstrap member, which may only be busy starting.
+ * Merges the latest probe results into the earlier ones. A cluster member that stops responding keeps its earlier result, because its
+ * cluster outlives a restart. With `isTogether`, so does a bootstrap member, which may only be busy starting.
  */
 export function remembered(
   earlier: readonly Finding[],
@@ -161,7 +162,8 @@ export function remembered(
 }
 
 /**
- * The token from which all bootstrap members derive the same ids. It contains their instances, so every bootstrap gives a new cluster id.
+ * The token from which all bootstrap members derive the same ids. It contains their instance ids, so every bootstrap gives a new cluster
+ * id.
  */
 export function foundersToken(founders: readonly Cofounder[]): string {
   const instances = founders.map(({ instance }) => instance).toSorted();

@@ -1,10 +1,10 @@
 /**
- * Restores a cluster from its continuous backup, at the point of the boot where an empty cluster would be bootstrapped
- * (`restore: 'if-empty'`). A member that has data, or finds a cluster to join, never gets here.
+ * Restores a cluster from its continuous backup, at the point of the boot where an empty cluster would be bootstrapped (`restore:
+ * 'if-empty'`). A member that has data, or finds a cluster to join, never gets here.
  *
- * Only one member restores, so a cluster cannot start from two moments. In a list of bootstrap members that is the first by name. Its
- * state names all listed members as voters, under a new cluster id. The others join with an empty log, and receive the state as a
- * snapshot (listed-start.ts).
+ * Only one member restores, so a cluster cannot start from two different points in time. In a list of bootstrap members that is the first
+ * by name. Its state names all listed members as voters, under a new cluster id. The others join with an empty log, and receive the state
+ * as a snapshot (listed-start.ts).
  *
  * Reading a bucket can take long. After every wait the boot therefore starts over, and looks for a cluster again.
  */
@@ -18,9 +18,12 @@ import type { BackupAnswer, Booting, Consulted, Membership, RecoveredBackup } fr
 import { CALLER_MS } from './boot-steps.js';
 import type { DirectorySeams } from './bootstrap.js';
 
-/** Milliseconds between two questions to the members of the cluster that wrote the backup. */
+/** Milliseconds between two queries to the members of the cluster that wrote the backup. */
 const FORMER_PAUSE_MS = 1_000;
-/** A former member that stalls can miss a question or drop its connection, so it counts as dead only after several long questions. */
+/**
+ * A stalled member of the old cluster can miss a query or drop its connection, so it counts as dead only after several queries with a long
+ * timeout.
+ */
 const FORMER_QUESTIONS = 2;
 const FORMER_TIMEOUT_MS = 5_000;
 

@@ -6,8 +6,8 @@
  * the member may have stored the write without learning that it was committed.
  *
  * The entries that remove the other members are appended and committed in a single write, in the current term. Each entry is a change that
- * a leader could have made, so the result is an ordinary log [B61] [B62]. As with any removal, the member directory records the removed
- * ids, so those members are refused if they reconnect.
+ * a leader could have made, so the result is an ordinary log [B61] [B62]. As with any removal, the member list records the removed ids, so
+ * those members are refused if they reconnect.
  *
  * Use the flag only if the cluster has permanently lost its majority. If the other members are still running, the result is two clusters
  * that share an id and refuse each other's connections (second-cluster.ts).
@@ -37,7 +37,7 @@ export type SoleMemberPlan =
   | { readonly kind: 'change'; readonly batch: WalBatch }
   | { readonly kind: 'done' | 'stranger' };
 
-/** The member's store, which has applied all that the member knows to be committed, and the date. */
+/** The store's version and revision after applying all entries known to be committed, and the wall-clock time. */
 export interface SoleStart {
   readonly clusterVersion: number;
   readonly revision: number;

@@ -39,7 +39,7 @@ export interface FoundingPlan {
 
 /**
  * Decides whether this member may bootstrap. This normally needs a response from every member. After a timeout, the caller sets
- * `isLastCall`, and a majority is enough.
+ * `isLastCall` (last attempt), and a majority is enough.
  */
 export function judgeBootstrap(
   plan: FoundingPlan,

@@ -4,11 +4,11 @@
  *     leader         appends a check entry                                  coordinator.ts, schedule.ts
  *     every member   hashes its state at that entry, and sends the hash     state-hash.ts
  *     leader         appends the result, and an alarm if need be            verdict.ts, witnesses.ts
- *     every member   keeps the result in its member directory               members/check-record.ts
+ *     every member   keeps the result in its member list               members/check-record.ts
  *
  * A check also precedes each snapshot transfer (copy-gate.ts), and every hash comes with its state's origin (members/origin.ts).
  *
- * A member that the result lists as differing is shut off (quarantine.ts).
+ * A member that the result lists as differing is quarantined (quarantine.ts).
  */
 
 import type { Tracer } from '@quorate/io';
@@ -25,9 +25,13 @@ import type { ReadDone } from '../requests/reads.js';
 import { Coordinator, type CoordinatorOwner, isAlone } from './coordinator.js';
 import { StateHash } from './state-hash.js';
 
-/** Share of a member's time for hashing. Each slice has a turn of its own, so requests pass in between. */
+/**
+ * Fraction of a member's time that hashing may use. Each slice runs in its own turn of the main loop, so requests are served in between.
+ */
 const HASHING_SHARE = 0.4;
-/** Most milliseconds of a tick that one slice uses up, so that a check also ends on a slow or busy machine. */
+/**
+ * Maximum milliseconds that one slice is charged against a tick's hashing budget, so that a check also finishes on a slow or busy machine.
+ */
 const SLICE_PERIOD_MS_MAX = 5;
 
 export interface ChecksOwner extends CoordinatorOwner {
@@ -45,7 +49,7 @@ interface Waiter {
   hopefulTick: number;
 }
 
-/** This member's part in one check. */
+/** This member's hash for one consistency check. */
 interface Testimony {
   readonly hash: StateHash;
   /** The term of the check entry. */
@@ -55,14 +59,14 @@ interface Testimony {
 }
 
 export class MemberChecks {
-  /** Numbers of the results that this member has applied since its start. */
+  /** Number of check results of each kind that this member has applied since its start. */
   readonly totals: Record<CheckResult, number> = { equal: 0, different: 0, 'not-checked': 0 };
   readonly #options: ReplicaOptions;
   readonly #owner: ChecksOwner;
   readonly #coordinator: Coordinator;
-  /** The testimony at the latest check entry that this process has applied. */
+  /** The hash for the latest check entry that this process has applied. */
   #testimony: Testimony | undefined;
-  /** Milliseconds of this tick that no slice has used up. */
+  /** Milliseconds left in this tick's hashing budget. */
   #leftMs = 0;
   #waiters: Waiter[] = [];
   #nextRequestTick = 0;
@@ -119,7 +123,7 @@ export class MemberChecks {
     });
   }
 
-  /** Call this for each applied entry that is no store command, before the next entry is applied. */
+  /** Call this for each applied entry that is not a store command, before the next entry is applied. */
   applied({ data, term }: Entry): void {
     const kind = entryKind(data);
     if (kind !== 'check' && kind !== 'check-result') return;
@@ -169,7 +173,10 @@ export class MemberChecks {
     for (const { done } of this.#waiters.splice(0)) done(reason);
   }
 
-  /** A leader of release 0.6.0 would count a copy as a witness, so a copy gives it no hash until a check has found no difference. */
+  /**
+   * Whether to withhold the hash. A leader of release 0.6.0 would count a state received as a snapshot as independent evidence, so such a
+   * member sends it no hash until a check has found no difference.
+   */
   get #abstains(): boolean {
     const { origin, directory } = this.#owner.state();
     const { index = 0, result } = directory.check ?? {};
@@ -181,17 +188,20 @@ export class MemberChecks {
     const testimony = this.#hash?.index === index ? this.#testimony : undefined;
     const { hash, isRunning = false } = testimony?.hash ?? {};
     if (hash === undefined) return { kind: 'hash', index, status: isRunning ? 'hashing' : 'missed', hash: 0 };
-    // The leader of a later term may run release 0.6.0.
+    // Send the origin only in the check's own term: a later leader may run release 0.6.0, which does not know the field.
     const origin = testimony?.term === this.#owner.raft.term ? testimony.origin : undefined;
     return { kind: 'hash', index, status: 'done', hash, ...(origin && { origin }) };
   }
 
-  /** Records an equal check in the origin, if the state in memory is the one that took part. A replay must not do that: files may differ. */
+  /**
+   * Records in the state's origin that all hashes matched, if the state in memory is the one that was hashed. A log replay must not record
+   * that, because the state on disk may differ.
+   */
   #noteAgreement({ index, hash }: StateHash): void {
     const state = this.#owner.state();
     const { check } = state.directory;
     const isEqual = check?.index === index && check.result === 'equal' && check.members[0]?.hash === hash;
-    // An alarm that outlasts an equal check must also outlast the next one.
+    // Record nothing if the CORRUPT alarm stayed active despite matching hashes. Otherwise the next check would clear the alarm.
     if (isEqual && state.origin.copiedIndex < index && !state.isAlarmed)
       state.origin = { ...state.origin, agreedIndex: index };
   }
@@ -203,7 +213,7 @@ export class MemberChecks {
 
   #announce(): void {
     const { status } = this;
-    // A new member that catches up applies results from before its time.
+    // Skip results from before this member joined, which it applies while catching up.
     if (status?.members.some(({ id }) => id === this.#options.memberId) !== true) return;
     const { result, index, revision, members, witnesses, differing, stopped } = status;
     const names = (isMeant: (member: (typeof members)[number]) => boolean): string =>
@@ -262,7 +272,7 @@ export class MemberChecks {
   }
 }
 
-/** The result for a member that has nobody to compare with. */
+/** Returns the check result of a single-member cluster, which has no hashes to compare. */
 export function loneCheck(
   member: { readonly id: number; readonly name: string },
   index: number,

@@ -59,11 +59,14 @@ export class Coordinator {
   readonly #startedMs: number;
   readonly #gate: CopyGate;
   #round: Round | undefined;
-  /** Somebody waits for a check whose entry comes after this index. */
+  /** A check has been requested, and its entry must come after this index. */
   #wantedAfter = -1;
-  /** True from the start of a snapshot transfer until a check begins that can confirm the copy. */
+  /** True from the start of a snapshot transfer until a check begins that can verify the receiver's state. */
   #hasCopied = false;
-  /** True if a differing member awaits its repair, and the cluster has been incomplete since this member last began a check. */
+  /**
+   * True if a divergent member awaits its repair, and some member has been disconnected or catching up since this member last began a
+   * check.
+   */
   #isRepairPostponed = false;
   #nowTick = 0;
 
@@ -106,7 +109,7 @@ export class Coordinator {
     const isLeader = raft.role === 'leader' && state.appliedTerm === raft.term;
     const { check } = state.directory;
     const lastIndex = check?.index ?? -1;
-    // Followers take note too, because the leader may change before the cluster is complete.
+    // Followers track the postponed repair too, because the leader may change before all members are back.
     const isWaiting = check !== undefined && check.differing.length > 0 && check.stopped === undefined;
     this.#isRepairPostponed = isWaiting && !state.isAlarmed && (this.#isRepairPostponed || !this.#isComplete);
     if (!isLeader || this.#round?.term !== raft.term || this.#round.index <= lastIndex) this.#round = undefined;
@@ -167,14 +170,17 @@ export class Coordinator {
       this.#ask(round, awaited);
       return;
     }
-    // The majority must be one of the voters that will apply the result.
+    // Wait for a pending configuration change, so that the majority is counted among the voters that will apply the result.
     if (state.config.votersOutgoing.length > 0 || this.#owner.raft.core.pendingConfigIndex > state.appliedIndex) return;
     const wasMissed = members.some((id) => round.responses.get(id)?.status === 'missed');
     if (wasMissed && round.attempt < ATTEMPTS_MAX) this.#begin(round.attempt + 1);
     else this.#conclude(round, revision, state);
   }
 
-  /** A member may hash for any length of time. A member that is silent, because it is down or lags, has a limit. */
+  /**
+   * Whether to keep waiting for a member's hash. Hashing may take any time, but a member that is silent, because it is down or lags, times
+   * out.
+   */
   #awaits({ responses, beganTick }: Round, id: MemberId): boolean {
     if (this.#gate.isExcused(id)) return false;
     const { status = 'hashing', tick = beganTick } = responses.get(id) ?? {};

@@ -1,8 +1,8 @@
 /**
- * Holds a snapshot back until the leader has been compared with the members that are up to date. Without that, a damaged leader could fill
- * one follower after the other between two checks, and leave no sound state.
+ * Delays sending a snapshot until the leader's state hash has been compared with the up-to-date members. Otherwise a corrupt leader could
+ * overwrite one follower after another between two checks, and leave no intact state.
  *
- * The gate never costs a majority: it opens at once if the cluster cannot commit without the members that wait for a snapshot.
+ * The gate never blocks a quorum: it opens at once if the cluster cannot commit without the members that wait for a snapshot.
  */
 import { configMembers, type MemberId, majorityOf, type Raft } from '@quorate/raft';
 import { SINCE } from '@quorate/store/model/features';
@@ -14,7 +14,10 @@ import type { StateMachine } from '../state/state-machine.js';
 const STALL_ELECTIONS = 2;
 /** Election timeouts of silence after which a connected member no longer delays the snapshot of another. */
 const FROZEN_ELECTIONS = 4;
-/** Election timeouts of silence after which a member needs a new check. With less, one on a bad link would outlast no hashing. */
+/**
+ * Election timeouts of silence after which a member's snapshot needs a new check. With a lower value, a member on a bad link would be
+ * forgotten before any hashing finishes.
+ */
 const FORGET_ELECTIONS = 20;
 
 export interface CopyGateOwner {
@@ -31,7 +34,7 @@ export class CopyGate {
   /** The members that need a snapshot. `afterIndex` is the leader's last index when the need arose. */
   readonly #needy = new Map<MemberId, { readonly afterIndex: number; readonly isHeld: boolean }>();
   #commit = 0;
-  /** The latest tick at which the commit index rose, or no entry awaited it. */
+  /** The latest tick at which the commit index advanced, or all entries were committed. */
   #flowingTick = 0;
   #nowTick = 0;
 
@@ -40,7 +43,7 @@ export class CopyGate {
     this.#owner = owner;
   }
 
-  /** True from a member's need of a snapshot until the member has installed one, or has fallen silent. */
+  /** True if the member needs a snapshot, until it has installed one or has stopped responding. */
   isNeedy(id: MemberId): boolean {
     return this.#needy.has(id);
   }
@@ -77,8 +80,8 @@ export class CopyGate {
   }
 
   /**
-   * Whether a check after `afterIndex` has ended without a doubt about the leader. During the alarm the leader's own copies cannot lift the
-   * doubt, because the receiver may hold the state that contradicted them.
+   * Whether a check after `afterIndex` has ended without contradicting the leader's state. During a CORRUPT alarm, members that copied
+   * their state from the leader cannot confirm it, because the snapshot's receiver may hold the state that contradicted them.
    */
   #hasPassed(afterIndex: number): boolean {
     const { directory, isAlarmed } = this.#owner.state();

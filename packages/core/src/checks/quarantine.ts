@@ -1,10 +1,10 @@
 /**
  * Keeps the state of a member that differs from the majority away from clients, other members and backups [V4].
  *
- *     reads and writes   are refused. Checks and alarms pass, because the operator needs them to end the verdict
+ *     reads and writes   are refused. Checks and alarms pass, because the operator needs them to end the quarantine
  *     watches            get no further event, and the listeners end the streams of remote clients
  *     snapshots          none begins, and those under way fail
- *     leadership         is handed over, declined, and sought only after the other voters have had their turns
+ *     leadership         is handed over, declined, and sought only after the other voters have had time to campaign
  *
  * The member keeps voting and storing entries, because the quorum may need it. The member that the verdict names as stopped also halts, now
  * and after every start, until a repair has given it a new id.
@@ -28,7 +28,7 @@ export interface QuarantineOwner {
   readonly platform: Platform;
   readonly watches: WatchHub;
   state(): StateMachine;
-  /** The other active voters that do not differ, the best next leader first. */
+  /** The other active voters whose state has not diverged, the best next leader first. */
   successors(): readonly MemberId[];
   failTransfers(): void;
   faulted(error: unknown): void;
@@ -40,7 +40,7 @@ export class Quarantine {
   readonly #options: ReplicaOptions;
   readonly #owner: QuarantineOwner;
   readonly #listeners = new Set<() => void>();
-  /** Ticks for which this member has led although it differs. */
+  /** Ticks for which this member has been the leader while quarantined. */
   #leadingTicks = 0;
 
   constructor(options: ReplicaOptions, owner: QuarantineOwner) {
@@ -53,7 +53,7 @@ export class Quarantine {
     return this.refusal !== undefined;
   }
 
-  /** True if the state may be wrong, also where no majority says so. An operator who ends the alarm has not made the members equal. */
+  /** True if the state may be corrupt, even if no majority says so. Clearing the alarm by hand does not make the members' states equal. */
   get isStateSuspect(): boolean {
     const state = this.#owner.state();
     return this.isOn || state.isAlarmed || state.directory.isContradicted(this.#options.memberId);
@@ -68,7 +68,7 @@ export class Quarantine {
     return differs(`check at index ${check.index}`);
   }
 
-  /** Call this whenever the verdict may have changed: after a result, a change of members, and a snapshot. */
+  /** Call this whenever the verdict may have changed: after a check result, a change of members, and a snapshot. */
   review(): void {
     const { raft, watches } = this.#owner;
     const isOn = this.#owner.state().directory.differs(this.#options.memberId);
@@ -96,7 +96,7 @@ export class Quarantine {
     return isPassed ? undefined : this.refusal;
   }
 
-  /** A leader of release 0.6.0 offers the leadership to any voter. */
+  /** Whether to ignore a leadership transfer to this quarantined member. A leader of release 0.6.0 offers the leadership to any voter. */
   ignores({ type }: Message): boolean {
     return this.refusal !== undefined && type === 'timeout-now';
   }

@@ -2,7 +2,7 @@
  * Hashes a member's whole replicated state at one log index, in slices.
  *
  * The hash is the CRC-32 of the store's snapshot bytes, which are canonical (packages/store/src/snapshot/snapshot.ts), continued over the
- * member directory. CRC-32 detects every flipped bit, and misses one arbitrary difference in four billion.
+ * member list. CRC-32 detects every flipped bit, and misses one arbitrary difference in four billion.
  *
  * All members of a cluster version must hash the same bytes. A release that changes them must do so only at a new cluster version.
  */
@@ -56,8 +56,8 @@ export class StateHash {
 }
 
 /**
- * The configuration and the member directory in a canonical form. Directory.encode() would not do: the order of a record's fields depends
- * on how a member has learned them, and releases before 0.5.0 have dropped `firstVoters` from some members' snapshots.
+ * The configuration and the member list in a canonical form. MemberList.encode() would not do: the order of a record's fields depends on
+ * how a member has learned them, and releases before 0.5.0 have dropped `firstVoters` from some members' snapshots.
  */
 function membersOf({ config, directory }: StateMachine): unknown {
   const ids = configMembers(config).toSorted((a, b) => a - b);

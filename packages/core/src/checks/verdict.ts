@@ -25,11 +25,11 @@ export interface Verdict extends Pick<CheckStatus, 'differing' | 'members' | 're
   readonly witnesses: number;
   /** True if the hashes differ, and none has both a majority of the voters and enough independent witnesses. */
   readonly isUndecided: boolean;
-  /** True if the check ends the alarm: all are equal, and not because a copy has replaced the state that differed. */
+  /** True if the check clears the CORRUPT alarm: all hashes match, and not merely because a snapshot overwrote the divergent state. */
   readonly isResolved: boolean;
 }
 
-/** `witnesses` are all members of a configuration that is not joint. */
+/** Compares the members' hashes. `witnesses` must list all members, and the configuration must not be joint. */
 export function judge(witnesses: readonly Witness[], circumstances: Circumstances): Verdict {
   const { leader, previous, isAlarmed, isFilling = false } = circumstances;
   const voters = witnesses.filter(({ isVoter }) => isVoter);
@@ -38,10 +38,11 @@ export function judge(witnesses: readonly Witness[], circumstances: Circumstance
   const count = (among: readonly Witness[], hash: number): number => among.filter((one) => one.hash === hash).length;
   const outweighs = (hash: number): boolean =>
     hashes.every((other) => other === hash || weightOf(witnesses, hash) > weightOf(witnesses, other));
-  // The only voter is a quorum by itself, but as likely to be wrong as a learner that contradicts it.
+  // Require two matching hashes: a sole voter is a quorum by itself, but as likely to be wrong as a learner that contradicts it.
   const sound = hashes.find((hash) => count(voters, hash) >= quorum && count(witnesses, hash) > 1 && outweighs(hash));
   const isUndecided = sound === undefined && new Set(hashes).size > 1;
-  // Only a majority changes a verdict, and a stopped member never returns under its id.
+  // A member keeps its previous status unless a majority agrees on a hash. A member stopped for repair stays divergent, because it returns
+  // under a new id.
   const differing = witnesses
     .filter(({ id, hash }) =>
       sound === undefined || hash === undefined || id === previous?.stopped
@@ -58,14 +59,14 @@ export function judge(witnesses: readonly Witness[], circumstances: Circumstance
     return { id, name, result: resultOf(witness), hash };
   });
   const worst = (['different', 'not-checked'] as const).find((one) => members.some(({ result }) => result === one));
-  // During an alarm the operator decides, and may still need every member's state.
+  // Stop no member during an alarm: the operator decides, and may still need every member's state.
   const canSpare =
     sound !== undefined &&
     !isAlarmed &&
     voters.filter(({ id, hash, isUp }) => hash === sound && isUp && !differing.includes(id)).length >= quorum;
   // A member that is down cannot repair itself, and would hold up the others.
   const stoppable = canSpare ? witnesses.filter(({ id, isUp }) => isUp && differing.includes(id)) : [];
-  // Members are repaired one at a time, so one that has been waiting for its turn keeps voting until the last repair has ended.
+  // Members are repaired one at a time, so the next divergent member keeps voting until the previous repair has ended.
   const candidates = stoppable.filter(({ id }) => !isFilling || previous?.differing.includes(id) !== true);
   const next = candidates.find(({ id }) => id === leader) ?? candidates[0];
   const weight = Math.max(0, ...hashes.map((hash) => weightOf(witnesses, hash)));
@@ -83,8 +84,8 @@ export function judge(witnesses: readonly Witness[], circumstances: Circumstance
 }
 
 /**
- * Counts the witnesses for `hash`. A copy does not explain the difference if every contradicting state has been equal to that copy since,
- * so a cluster that has grown from one member can still repair itself.
+ * Counts the independent members (witnesses) that have `hash`. A state copied by snapshot counts as independent if every contradicting
+ * state has matched it since the copy. A cluster that has grown from one member can thus still repair itself.
  */
 function weightOf(witnesses: readonly Witness[], hash: number): number {
   const against = witnesses.filter((one) => one.hash !== undefined && one.hash !== hash);

@@ -1,4 +1,7 @@
-/** Counts the independent witnesses among members that have the same hash. One fault can explain all states that share a source. */
+/**
+ * Counts the independent states (witnesses) among members with the same hash. States copied from one source count once, because one fault
+ * can corrupt them all.
+ */
 import type { MemberId } from '@quorate/raft';
 import type { Origin } from '@quorate/transport/wire';
 import { UNKNOWN_SOURCE } from '../members/origin.js';
@@ -8,7 +11,7 @@ export interface StateHolder {
   readonly origin: Origin;
 }
 
-/** Copies from before `sinceIndex` count as independent. A state of unknown origin is a witness only if there is no other. */
+/** States copied by snapshot before `sinceIndex` count as independent. A state of unknown origin is a witness only if there is no other. */
 export function countWitnesses(holders: readonly StateHolder[], sinceIndex = 0): number {
   let families: (readonly MemberId[])[] = [];
   for (const { id, origin } of holders) {

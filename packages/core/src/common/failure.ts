@@ -91,17 +91,23 @@ export function commandTooLarge(bytes: number, bytesMax: number): Failure {
   return failure('request-too-large', 'invalid', `a command has at most ${bytesMax} bytes, not ${bytes}`);
 }
 
-/** The refusal of a member that differs from the majority. Clients answer the code `no-leader` by trying another member. */
+/** The refusal of a member that differs from the majority. Clients react to the code `no-leader` by trying another member. */
 export const inDoubt: Failure = failure(
   'no-leader',
   'rejected',
   "this member's data differs from the majority's: ask another member",
 );
 
-/** The failure of a write that was accepted before the verdict, and applied after it. Its response would come from the wrong data. */
+/**
+ * The failure of a write that was accepted before this member was quarantined, and applied afterwards. Its response would come from corrupt
+ * data.
+ */
 export const appliedInDoubt: Failure = { ...outcomeUnknown, message: inDoubt.message };
 
-/** Returns the failure of a linearizable read that was made only to catch up. A member that differs catches up before it refuses. */
+/**
+ * Returns the failure of a linearizable read that was made only to catch up. A quarantined member's refusal does not count, because that
+ * member catches up first.
+ */
 export function failureToCatchUp(read: Result<undefined>): Failure | undefined {
   return read.ok || read === inDoubt ? undefined : read;
 }

@@ -56,11 +56,16 @@ export const SNAPSHOT_LOG_BYTES_MIN: number = 32 * MiB;
 export const LEARNERS_MAX = 1;
 /** Number of keys to scan per tick when freeing the versions that a compaction has discarded. */
 export const SWEEP_KEYS_PER_TICK: number = 2_000;
-/** Maximum number of leases and attached keys, in total, that one batch of expiries ends while nobody creates leases. It takes 1 to 2 ms. */
+/**
+ * Maximum number of leases and attached keys, in total, that expire in one batch while no new leases are created. A batch takes 1 to 2 ms.
+ */
 export const EXPIRED_AT_ONCE_MAX = 250;
-/** That maximum while a new leader holds all requests. Small entries then let no request pass, and each costs a round of replication. */
+/**
+ * Replaces EXPIRED_AT_ONCE_MAX while a new leader blocks all requests to delete overdue keys. Small batches would then help no request, and
+ * each costs a round of replication.
+ */
 export const OVERDUE_AT_ONCE_MAX = 4_000;
-/** Maximum number of leases that one batch ends in addition, to match those that writers have created during the previous batch. */
+/** Maximum number of extra leases that one batch expires, to keep up with the leases created during the previous batch. */
 export const EXPIRY_MATCHED_MAX = 65_536;
 /**
  * Milliseconds between the log entries that checkpoint cluster time, the shared clock by which leases expire. If all members restart, that
@@ -71,7 +76,10 @@ export const TIME_MARK_MS = 5_000;
 export const PENDING_WORK_BYTES_MAX: number = 64 * MiB;
 /** The no-space alarm clears automatically once usage falls below this fraction of the quota. */
 export const QUOTA_CLEAR = 0.9;
-/** Bytes above the quota for writes that lead to freeing space, such as a queue's claims. The largest command fits into half of them. */
+/**
+ * Bytes above the quota for writes that lead to freeing space, such as a worker's claim on a queued job. The largest command fits into half
+ * of them.
+ */
 export const QUOTA_RESERVE_BYTES: number = 4 * MiB;
 /** A store is nearly full above this fraction of a quota. */
 export const QUOTA_NEARLY_FULL = 0.75;

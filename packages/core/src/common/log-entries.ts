@@ -66,7 +66,7 @@ export function raisedTo(data: Uint8Array): number | undefined {
   return data.length === 1 && version > INITIAL_CLUSTER_VERSION ? version : undefined;
 }
 
-/** Encodes a date entry: version u8 | DATE_TAG | seconds since 1970 varint. */
+/** Encodes a date entry, which records the wall-clock time: version u8 | DATE_TAG | seconds since 1970 varint. */
 export function encodeDate(second: number): Uint8Array {
   const data = new Uint8Array(DATE_OFFSET + varintBytes(second));
   data.set([SINCE.revisionDates, DATE_TAG]);
@@ -74,7 +74,7 @@ export function encodeDate(second: number): Uint8Array {
   return data;
 }
 
-/** Returns the second in a date entry, or undefined for any other entry. */
+/** Returns the Unix time in seconds of a date entry, or undefined for any other entry. */
 export function dateIn(data: Uint8Array): number | undefined {
   if (data[0] !== SINCE.revisionDates || data[1] !== DATE_TAG) return undefined;
   const second = readVarint(data, DATE_OFFSET, data.length);

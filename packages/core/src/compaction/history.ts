@@ -28,7 +28,7 @@ export interface HistoryView {
   readonly isSwept: boolean;
 }
 
-/** The growth of the history that is certain to cause no compaction. */
+/** How much the history can still grow without triggering a compaction. */
 export interface HistoryRoom {
   readonly bytes: number;
   /** Number of new revisions. */
@@ -64,7 +64,7 @@ export class HistoryKeeper {
    * The smallest size of the history since the memory budget last forced a compaction, in bytes. 0 while the history is within that budget.
    */
   #forcedAtBytes = 0;
-  /** Whether the last compaction found the history beyond the allowance for watches. */
+  /** Whether, at the last compaction, the history exceeded even the larger budget allowed for lagging watches. */
   #wasBeyondAllowance = false;
 
   constructor(options: KeeperOptions) {
@@ -75,7 +75,10 @@ export class HistoryKeeper {
     this.#options = { ...this.#options, historyBytesMax };
   }
 
-  /** Returns the room until `revision` may be compacted. A compaction for the budget goes by samples, and may take any revision. */
+  /**
+   * Returns how much the history can grow before `revision` may be compacted. A compaction forced by the memory budget uses samples, and
+   * may remove any revision.
+   */
   roomOf(view: HistoryView, revision: number): HistoryRoom {
     const { historyMode, historyRetentionRevisions, historyBytesMax } = this.#options;
     const kept = historyMode === 'revision' ? historyRetentionRevisions : Number.POSITIVE_INFINITY;
@@ -120,7 +123,7 @@ export class HistoryKeeper {
     if (target <= view.compactRevision) return undefined;
     const { revision: needed = target, pausedRevision: paused = target } = needs();
     const spared = Math.min(target, needed, forced === undefined ? target : paused);
-    // A watch that advances gets one more compaction beyond the allowance, because it may just have passed a large deletion.
+    // Spare an advancing watch once more even above the history's limit, because the watch may just have passed a large deletion.
     const maySpare = !isBeyond || (spared > view.compactRevision && !this.#wasBeyondAllowance);
     const revision = maySpare ? spared : target;
     if (revision <= view.compactRevision) return undefined;

@@ -26,7 +26,7 @@ export class LogWindow {
     return this.#fullStepsBytes + this.#stepBytes;
   }
 
-  /** Bytes that stay in memory at most for a follower that catches up. */
+  /** Maximum bytes of log kept in memory for a follower that catches up. */
   get bytesMax(): number {
     return (LOG_MEMORY_BYTES_MAX / LOG_MEMORY_STEP_BYTES) * this.#stepBytesMax;
   }

@@ -1,8 +1,9 @@
 /**
- * Decides when a member sweeps its store, and how much memory the store's readers may hold.
+ * Decides when a member sweeps its store (frees compacted versions), and how much memory the store's readers may hold.
  *
- * Writes raise the store's debt of maintenance (packages/store/src/history/debt.ts), and each turn pays off a slice. Each tick adds a slice, so that an idle
- * member finishes too. A store that is nearly full is swept in every turn, because its garbage counts towards the quota.
+ * Writes raise the store's backlog of sweep work (packages/store/src/history/debt.ts), and each turn works off a slice. Each tick adds a
+ * slice, so that an idle member finishes too. A store that is nearly full is swept in every turn, because its garbage counts towards the
+ * quota.
  */
 
 import type { Store } from '@quorate/store';
@@ -11,7 +12,7 @@ import { QUOTA_NEARLY_FULL, SWEEP_KEYS_PER_TICK } from '../common/limits.js';
 import type { QuotaOptions } from '../common/options.js';
 import type { WorkMeter } from '../state/work-meter.js';
 
-/** Memory that readers may hold beyond the quota. A smaller quota is its own allowance. */
+/** Maximum bytes of old versions that readers may pin beyond the quota. If the quota is smaller, its size is the maximum. */
 const READERS_BYTES_MAX: number = 256 * 1024 * 1024;
 /** Heap that readers may hold beyond the heap quota, as a fraction of that quota. */
 const READERS_HEAP_SHARE = 0.5;
@@ -41,7 +42,7 @@ export class MaintenanceTasks {
     return this.turn();
   }
 
-  /** Pays off a slice of the debt, if one is due. Returns the number of keys swept. */
+  /** Sweeps one slice of the backlog, if one is due. Returns the number of keys swept. */
   turn(): number {
     const store = this.#owner.store();
     const keys = Math.max(store.debt.dueKeys, this.#isUrgent(store) ? SWEEP_KEYS_PER_TICK : 0);

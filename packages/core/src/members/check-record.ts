@@ -6,7 +6,7 @@ import { encodeJsonEntry, entryKind, jsonOfEntry } from '../common/log-entries.j
 /** `equal`: compared, and the same. `different`: compared, and not the same. `not-checked`: not compared. */
 export type CheckResult = 'equal' | 'different' | 'not-checked';
 
-/** One member's part in a check. */
+/** One member's result in a consistency check. */
 export interface CheckedMember {
   readonly id: number;
   readonly name: string;
@@ -24,7 +24,7 @@ export interface CheckStatus {
   readonly index: number;
   /** The store's revision at that entry. */
   readonly revision: number;
-  /** The leader's date at the start of the check, in milliseconds since 1970. */
+  /** The leader's wall-clock time at the start of the check, in milliseconds since 1970. */
   readonly dateMs: number;
   /** `dateMs` of the latest check whose result was `equal`. Absent if there has been none. */
   readonly equalDateMs?: number | undefined;
@@ -71,8 +71,8 @@ export function decodeCheckResult(data: Uint8Array): CheckRecord | undefined {
 }
 
 /**
- * Drops the verdicts on members that have left. If only differing voters remain, as after `--force-new-cluster` on one of them, their
- * state has become the cluster's, and all verdicts end.
+ * Removes former members from the list of divergent members. If only divergent voters remain, as after `--force-new-cluster` on one of
+ * them, their state has become the cluster's, and the list is cleared.
  */
 export function withinConfig(
   record: CheckRecord,

@@ -29,13 +29,13 @@ export class Departure {
   /** Voters already asked to take over leadership. Each gets one attempt, which lasts up to an election timeout. */
   readonly #asked = new Set<MemberId>();
   #isForsaken = false;
-  /** The last tick at which this member was the leader, or a voter may have taken it for the leader. */
+  /** The last tick at which this member was the leader, or a voter may still have believed so. */
   #ledUntilTick = Number.NEGATIVE_INFINITY;
   /** The last tick at which this member was not the leader. */
   #followedUntilTick = Number.NEGATIVE_INFINITY;
   /** The last term that this member led while it was stopping. */
   #ledTerm = Number.POSITIVE_INFINITY;
-  /** The latest term that each voter has shown since the stop began. */
+  /** The highest term received from each voter since the shutdown began. */
   readonly #terms = new Map<MemberId, number>();
   #askedTermsTick = Number.NEGATIVE_INFINITY;
 
@@ -76,7 +76,7 @@ export class Departure {
     this.#isForsaken = !this.#handOver() && !isNew;
   }
 
-  /** Call this with each message for Raft. A pre-vote and its grant name a term that has not begun. */
+  /** Call this with each message for Raft. Pre-votes and their grants are skipped, because they carry a term that has not begun. */
   received(message: Message): void {
     if (!this.#begun || message.type === 'pre-vote' || (message.type === 'pre-vote-response' && message.granted))
       return;
@@ -90,8 +90,8 @@ export class Departure {
   }
 
   /**
-   * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know, so that the last forwarded
-   * requests get a clear refusal instead of a broken connection.
+   * True if this member may stop now. A former leader waits one more heartbeat interval after all voters know of the new term, so that the
+   * last forwarded requests get a clear refusal instead of a broken connection.
    */
   isFree(nowTick: number): boolean {
     this.tick(nowTick);
@@ -105,7 +105,10 @@ export class Departure {
     done?.();
   }
 
-  /** Followers do not talk to each other, so this member asks. Every release refuses a pre-vote for an old term with its own term. */
+  /**
+   * Polls the voters until each has seen a later term. Followers send each other nothing, so this member sends a pre-vote for its old term,
+   * which every release rejects with its current term.
+   */
   #awaitVoters(nowTick: number): void {
     const [owner, term] = [this.#owner, this.#ledTerm];
     // The wait may outlast an election timeout, and a campaign of this member would depose a successor that is still syncing its vote.

@@ -1,27 +1,27 @@
 /**
- * Tells two histories apart that have the same cluster id and member ids [M9].
+ * Distinguishes two log histories that have the same cluster id and member ids [M9].
  *
  * Members of a static cluster derive their ids from their list, so that they agree without talking to each other. The ids repeat if a
  * majority loses its disks and bootstraps again, or if one backup is restored twice. The two logs then have different entries at the same
  * index and term, which Raft cannot notice.
  *
- * Each data directory has a random instance id, whose short form is its mark. Members that know different marks for one member id belong
- * to different histories, and refuse each other. Two such logs always have a member id in common:
+ * Each data directory has a random instance id, whose short form is its directory id (the field `mark`). Members that know different
+ * directory ids for one member id belong to different histories, and refuse each other. Two such logs always have a member id in common:
  *
- * 1. The first leader's first entry records the marks of the voters that it has met. These include the majority that elected it.
+ * 1. The first leader's first entry records the directory ids of the voters that it has met. These include the majority that elected it.
  * 2. Only the bootstrap entries precede that entry, and they are equal in both logs. Snapshots keep the record, also after removals.
  * 3. Two majorities of one list share a member. If that member has kept its data directory, the two elections are part of one history.
  *
- * A mark is a fact about a data directory, whether or not its entry is ever committed. So two first leaders of one history never disagree,
- * which two random ids of the log would.
+ * A directory id is a fact about a data directory, whether or not its entry is ever committed. So two first leaders of one history never
+ * disagree, which two random ids of the log would.
  *
- * A restored cluster also has a mark for its backup (BACKUP_ID), which the first leader records too.
+ * A restored cluster also has a directory id for its backup (BACKUP_ID), which the first leader records too.
  *
- * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the record. isForked() compares
- * the member lists for these cases. A forced cluster also has a mark of its own (FORCED_ID), because the lists show no fork if the old
- * cluster has replaced the same members that the force has removed.
+ * A history can also fork later, through `--force-new-cluster`, and a log from before release 0.5.0 may lack the record. isForked()
+ * compares the member lists for these cases. A forced cluster also has a directory id of its own (FORCED_ID), because the lists show no
+ * fork if the old cluster has replaced the same members that the force has removed.
  *
- * The network compares marks before it delivers a frame (transport/src/tcp/network.ts).
+ * The network compares directory ids before it delivers a frame (transport/src/tcp/network.ts).
  */
 import type { ConfigState, MemberId, Message } from '@quorate/raft';
 import { type DirectoryMark, type HistoryJudge, isOtherHistory } from '@quorate/transport/wire';
@@ -31,9 +31,12 @@ import { type Traced, unappliedPublications } from './peer-view.js';
 
 /** Start of the instance id of a restored data directory. */
 export const RESTORED_PREFIX = 'restored-';
-/** Id under which the backup of a restored cluster has a mark, so that members restored from different backups refuse each other. */
+/**
+ * Pseudo member id whose directory id identifies a restored cluster's backup, so that members restored from different backups refuse each
+ * other.
+ */
 const BACKUP_ID = 0;
-/** Id under which a member has a mark once it has applied a forced removal. No member draws this id. */
+/** Pseudo member id that a member lists once it has applied a removal by `--force-new-cluster`. No real member gets this id. */
 const FORCED_ID = Number.MAX_SAFE_INTEGER;
 
 /** Builds a restored data directory's instance id from two hexadecimal numbers: a digest that names the backup, and a random one. */
@@ -70,7 +73,7 @@ export class DirectoryMarks implements HistoryJudge {
 
   constructor({ memberId, instance = '', directoryOfGivenId }: Self, knowledge: Knowledge) {
     this.#self = memberId;
-    // A member that drew its id at a join needs no mark of its own, and its `join` callback may have registered another instance id.
+    // A member that got a random id by joining needs no directory id, and its `join` callback may have registered another instance id.
     this.#own = markOf(instance.startsWith(RESTORED_PREFIX) ? instance : directoryOfGivenId);
     this.#backup = markOf(/^restored-(\w+)-/.exec(instance)?.[1]);
     this.#knowledge = knowledge;
@@ -97,7 +100,7 @@ export class DirectoryMarks implements HistoryJudge {
 
   /**
    * Returns the first entry of this member's term as leader, or undefined if the log needs no record of its first voters. `met` has the
-   * marks that the peers have given for themselves.
+   * directory id from each peer's handshake.
    */
   firstEntry(met: ReadonlyMap<MemberId, number | undefined>): Uint8Array | undefined {
     const { state, raft } = this.#knowledge;
@@ -110,8 +113,8 @@ export class DirectoryMarks implements HistoryJudge {
   }
 
   /**
-   * Within one history, one member's applied entries are a prefix of the other's. A peer cannot be both ahead of this member (it lists a
-   * data directory that this member has never listed) and behind it.
+   * Whether the peer's log has forked from this member's. Within one history, one member's applied entries are a prefix of the other's. A
+   * peer cannot be both ahead of this member (it lists a data directory that this member has never listed) and behind it.
    */
   isForked(theirs: readonly DirectoryMark[]): boolean {
     const { directory, appliedIndex } = this.#knowledge.state;
@@ -130,10 +133,11 @@ export class DirectoryMarks implements HistoryJudge {
     return isOtherHistory(others, withMark(new Map(theirs.map((one) => [one.id, one])).values()));
   }
 
-  /** Unapplied entries count, because the commit index may be stale after a restart. */
+  /** Collects all known directory ids. Unapplied entries count, because the commit index may be stale after a restart. */
   #gather(state: Applied): readonly DirectoryMark[] {
     const unapplied = unappliedPublications(this.#knowledge.raft);
-    // A later source replaces a mark but keeps its position. The first voters come early, because a hello has room for only a few marks.
+    // A later source replaces a directory id but keeps its position. The first voters come early, because a handshake carries only a few
+    // ids.
     const sources = [
       { id: this.#self, mark: this.#own },
       { id: BACKUP_ID, mark: this.#backup },

@@ -1,5 +1,5 @@
 /**
- * The directory of members: their names and addresses, and the ids of all removed members. It is part of the replicated state.
+ * The member list: the members' names and addresses, and the ids of all removed members. It is part of the replicated state.
  *
  * A configuration change adds a member's record, and `publish` entries update the addresses. A departing member must stay reachable during
  * joint consensus, so its record is deleted only after the joint configuration ends.
@@ -29,8 +29,8 @@ import { type BackupDirectory, type Branch, isPlace, isTimeline, type Timeline, 
 /** Maximum length of a member name. The name must fit in a 64 KiB file as JSON, which takes up to six bytes per character. */
 export const NAME_CHARS_MAX = 10_000;
 /**
- * Size in bytes at which the encoded member directory is full: the leader then accepts no more members or peer URLs. The limit keeps the
- * directory well within the 16 MiB that snapshots and membership queries allow for it.
+ * Size in bytes at which the encoded member list is full: the leader then accepts no more members or peer URLs. The limit keeps the list
+ * well within the 16 MiB that snapshots and membership queries allow for it.
  */
 export const DIRECTORY_FULL_BYTES: number = 1024 * 1024;
 
@@ -57,7 +57,10 @@ export interface DirectoryMember {
 export type RecordedMember = Omit<DirectoryMember, 'peerUrls' | 'clientUrls'> &
   Partial<Pick<DirectoryMember, 'peerUrls' | 'clientUrls'>>;
 
-/** A voter at the time of a log's first leader. `mark` stands for its data directory, and is absent if that leader had not met the voter. */
+/**
+ * A voter at the time of a log's first leader. `mark` is the short id of its data directory, and is absent if that leader had not met the
+ * voter.
+ */
 export interface FirstVoter {
   readonly id: MemberId;
   readonly mark?: number | undefined;
@@ -84,7 +87,7 @@ export interface Publication {
   readonly firstVoters?: readonly FirstVoter[];
   /** Set only in the entry that begins a timeline (timeline.ts). That entry has the id 0, and needs cluster version 6. */
   readonly timeline?: Timeline;
-  /** Set only in an entry with the id 0, from cluster version 7 on. */
+  /** A directory that backups were uploaded to. Set only in an entry with the id 0, from cluster version 7 on. */
   readonly place?: BackupDirectory;
 }
 
@@ -121,24 +124,24 @@ interface DirectoryRecord {
   readonly check?: CheckRecord | undefined;
   readonly members: readonly RecordedMember[];
   readonly removed: readonly MemberId[];
-  /** True if `--force-new-cluster` was used (see Directory.isSevered). Omitted when false. */
+  /** True if `--force-new-cluster` was used (see MemberList.isSevered). Omitted when false. */
   readonly severed?: true;
-  /** Omitted when empty. */
+  /** Past uses of `--force-new-cluster`. Omitted when empty. */
   readonly forces?: readonly Force[] | undefined;
   /** The removed members that may not rejoin by themselves. Omitted when empty. */
   readonly barred?: readonly MemberId[];
-  /** Omitted when empty. */
+  /** The voters that the first leader recorded. Omitted when empty. */
   readonly firstVoters?: readonly FirstVoter[];
   readonly timeline?: Timeline | undefined;
-  /** Present only while there is no timeline. */
+  /** The point at which this cluster left its former backup timeline. Present only until it has a new timeline. */
   readonly branch?: Branch | undefined;
-  /** Omitted when empty. */
+  /** The directories that backups were uploaded to. Omitted when empty. */
   readonly places?: readonly BackupDirectory[] | undefined;
   /** Present only in a snapshot that a member has taken or sent. It describes that member, and is not replicated. */
   readonly origin?: OriginStamp | undefined;
 }
 
-/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) below SINCE.barredMembers. */
+/** The `context` of a configuration change made by `--force-new-cluster` (sole-member.ts) at cluster versions below SINCE.barredMembers. */
 export const SEVERED_CONTEXT: Uint8Array = encodeMembers([]);
 
 export interface Removal {
@@ -184,7 +187,7 @@ export class Directory {
   #encoded: Uint8Array | undefined;
   #listed: readonly DirectoryMember[] | undefined;
 
-  /** Sorted by id. */
+  /** Returns the members, sorted by id. */
   list(): readonly DirectoryMember[] {
     this.#listed ??= [...this.#members.values()].toSorted((a, b) => a.id - b.id);
     return this.#listed;
@@ -211,7 +214,7 @@ export class Directory {
     return this.#removed.has(id);
   }
 
-  /** Sorted. */
+  /** Returns the ids in ascending order. */
   removedIds(): readonly MemberId[] {
     return [...this.#removed].toSorted((a, b) => a - b);
   }
@@ -241,17 +244,17 @@ export class Directory {
     return this.#isSevered;
   }
 
-  /** Oldest first. */
+  /** Past uses of `--force-new-cluster`, oldest first. */
   get forces(): readonly Force[] {
     return this.#forces;
   }
 
-  /** The voters that the first leader has recorded. The list outlives their removal, and so do their marks. */
+  /** The voters that the first leader has recorded. The list outlives their removal, and so do their directory ids. */
   get firstVoters(): readonly FirstVoter[] {
     return this.#firstVoters;
   }
 
-  /** The history that backups are written to. Undefined until a leader with backup settings has drawn it. */
+  /** The history that backups are written to. Undefined until a leader with backup settings has generated its id. */
   get timeline(): Timeline | undefined {
     return this.#timeline;
   }
@@ -261,8 +264,8 @@ export class Directory {
   }
 
   /**
-   * Whether the latest check has found no majority for this member's hash, and another hash at a member that is still there. A member that
-   * was forced to continue alone is never checked again, so the doubt must leave with the others.
+   * Whether the latest check found no majority for this member's hash, and a different hash at a current member. Removed members do not
+   * count, because a member that was forced to continue alone is never checked again.
    */
   isContradicted(id: MemberId): boolean {
     const members = this.check?.members ?? [];
@@ -273,12 +276,12 @@ export class Directory {
     );
   }
 
-  /** The stamp of the snapshot that this directory was decoded from, if any (origin.ts). */
+  /** The origin recorded in the snapshot that this list was decoded from, if any (origin.ts). */
   get stamp(): unknown {
     return this.#stamp;
   }
 
-  /** Returns the parent of a history that continues this one after the entry at `index`. */
+  /** Returns the branch point for a new backup timeline that continues this one after the entry at `index`. */
   branchAt(index: number): Branch | undefined {
     return this.#timeline === undefined ? this.#branch : { id: this.#timeline.id, index };
   }
@@ -396,12 +399,12 @@ export class Directory {
     return Directory.#of(JSON.parse(new TextDecoder().decode(bytes)) as DirectoryRecord);
   }
 
-  /** The directory of a cluster with these members that is restored from this one's state at `index`. */
+  /** The member list of a cluster with these members that is restored from this one's state at `index`. */
   restored(members: readonly RecordedMember[], index: number): Directory {
     return Directory.of(members, this.branchAt(index), this.#places);
   }
 
-  /** The directory of a new cluster with these members. A restored cluster has the `branch` and the `places` of its backup. */
+  /** The member list of a new cluster. A restored cluster inherits its branch point and its backup directories from the backup. */
   static of(members: readonly RecordedMember[], branch?: Branch, places?: readonly BackupDirectory[]): Directory {
     return Directory.#of({ members, removed: [], branch, places });
   }

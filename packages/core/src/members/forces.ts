@@ -5,19 +5,19 @@
 import { SINCE } from '@quorate/store/model/features';
 import { hasShape, isInteger, type JsonShape } from '../common/json-shape.js';
 
-/** The forced member's knowledge at its start. */
+/** The state of a member when it was started with `--force-new-cluster`. */
 export interface Forcing {
   readonly timeMs: number;
   readonly clusterVersion: number;
-  /** The last index that it knew to be committed, and the revision there. */
+  /** The last index that the member knew to be committed, and the revision there. */
   readonly commitIndex: number;
   readonly revision: number;
-  /** The term of its last entry. */
+  /** The term of the member's last log entry. */
   readonly lastTerm: number;
 }
 
 export interface Force extends Forcing {
-  /** The last entry before the first removal. */
+  /** Index of the last log entry before the forced removals. */
   readonly index: number;
 }
 
@@ -34,13 +34,19 @@ export function isForcing(value: unknown): boolean {
   return hasShape(value, FORCING);
 }
 
-/** Returns the forces after the removal at `index`. Each removal of one force repeats its record. */
+/**
+ * Records the `--force-new-cluster` behind the removal at `index`. All removals of one forced start carry the same record, which is kept
+ * once.
+ */
 export function withForce(forces: readonly Force[], forcing: Forcing, index: number): readonly Force[] {
   if (forces.at(-1)?.commitIndex === forcing.commitIndex) return forces;
   return [...forces, { ...forcing, index: index - 1 }].slice(-FORCES_MAX);
 }
 
-/** Returns the forces that snapshots hold. All members must write the same bytes, so an earlier force lasts only while its entry is replayed. */
+/**
+ * Returns the records to store in a snapshot. All members must write the same bytes, so a record from an older cluster version is left out,
+ * and lasts only while its log entry is replayed.
+ */
 export function storedForces(forces: readonly Force[]): readonly Force[] | undefined {
   const stored = forces.filter(({ clusterVersion }) => clusterVersion >= SINCE.forceRecords);
   return stored.length === 0 ? undefined : stored;

@@ -1,9 +1,9 @@
 /**
- * What a request to change the membership means, decided at the leader from the directory and the configuration.
+ * Validates membership requests on the leader, and turns them into configuration changes.
  *
- * A member's name is its operator's; its id is given once. A data directory says who it is by its instance: the same name with
- * another instance is a member that lost its data directory. It must not vote as if it still had its log [B35] [B66], so its
- * old identity is removed and a new one added in the same configuration change.
+ * The operator chooses a member's name, and the cluster assigns its id once. An instance id identifies a data directory, so a known name
+ * with a new instance id is a member that lost its data. That member must not vote as if it still had its log [B35] [B66], so one
+ * configuration change removes its old id and adds a new one.
  */
 
 import { type ConfigChange, type ConfigState, isLearner, isVoter, type MemberId, majorityOf } from '@quorate/raft';
@@ -24,36 +24,36 @@ export interface AddRequest {
   readonly name: string;
   readonly peerAddress: string;
   readonly clientAddress: string;
-  /** '' if the caller names no data directory. */
+  /** Random id of the member's data directory; '' if the caller gives none. */
   readonly instance: string;
   readonly promoteWhenCaughtUp: boolean;
   /** The member's id before its removal, if it rejoins by itself. */
   readonly formerId?: MemberId | undefined;
 }
 
-/** A member by its URLs alone, as etcd adds one. */
+/** A request to add a member by its peer URLs alone, as in etcd. */
 export interface AdmitRequest {
   readonly peerUrls: readonly string[];
   readonly isLearner: boolean;
   readonly isStrict?: boolean;
 }
 
-/** What the leader knows of the cluster's health when it decides. */
+/** The leader's view of the membership and of each member's health. */
 export interface ClusterView {
   readonly self: MemberId;
   readonly directory: Directory;
   readonly config: ConfigState;
-  /** It has acknowledged the leader within an election timeout, or itself. */
+  /** True for the leader itself, and for a member that has acknowledged it within an election timeout. */
   isActive(id: MemberId): boolean;
-  /** Its connection broke, and it has acknowledged nothing since: whatever ran there is gone or cut off. */
+  /** True if the connection to the member broke, and the member has acknowledged nothing since. */
   isUnreachable(id: MemberId): boolean;
-  /** It has acknowledged the leader since the request came, over a connection that holds; or itself. */
+  /** True for the leader itself, and for a still connected member that has acknowledged it since the request arrived. */
   isUp(id: MemberId): boolean;
-  /** Active, and connected for STABLE_MS, or itself. */
+  /** True for the leader itself, and for an active member that has been connected for STABLE_MS. */
   isStable(id: MemberId): boolean;
 }
 
-/** With `isStrict`, voters are changed only where enough of them have been connected for so long, as at etcd. */
+/** With `isStrict`, a change of voters requires that a quorum has been connected for this many milliseconds, as in etcd. */
 export const STABLE_MS = 5_000;
 
 export type AddPlan =
@@ -67,8 +67,8 @@ export type AddPlan =
   | Refused;
 
 /**
- * `transient`: for the silence of members that may answer yet. With `new-leader` those of whom a new leader has not heard, with `silence`
- * those who have acknowledged nothing since the request came.
+ * A refused request. `transient` is set if members may yet respond: `new-leader` if a new leader has not heard from them, and `silence` if
+ * they have acknowledged nothing since the request arrived.
  */
 interface Refused {
   readonly kind: 'refused';
@@ -123,16 +123,16 @@ function barred(name: string): Failure {
 }
 
 /**
- * A member that is added by its URLs, by etcd's rules. At etcd a voter counts for the quorum from the moment that it is added; so as many
- * must have been started, and be up, that they are a quorum with it even if it never comes. One exception: the second member of a cluster
- * of one. Here it joins as a learner and votes when it has caught up, so writes never wait for its first start.
+ * Plans adding a member by its peer URLs, under etcd's rules. In etcd a voter counts towards the quorum as soon as it is added, so the
+ * running voters must form the new quorum without it. The exception is the second member of a cluster. Here the member joins as a learner
+ * and is promoted when it has caught up, so writes never wait for its first start.
  */
 export function planAdmit(view: ClusterView, request: AdmitRequest, newId: MemberId, learnersMax: number): AddPlan {
   const peerUrls = orderedPeerUrls(request.peerUrls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
   if (peerUrls === undefined || peerAddress === undefined) return invalidUrls(request.peerUrls);
   const unsafe = checkNewcomer(view, request);
-  // As at etcd, which looks at the members' health first.
+  // Report an unhealthy cluster before a duplicate URL, as etcd does.
   if (unsafe !== undefined && request.isStrict === true) return unsafe;
   const neighbour = view.directory.byPeerUrls(peerUrls);
   if (neighbour !== undefined)
@@ -156,7 +156,7 @@ export function planAdmit(view: ClusterView, request: AdmitRequest, newId: Membe
   return planJoining(view, member, undefined);
 }
 
-/** Voters, and those who are to vote as soon as they have caught up: etcd's voting members. */
+/** Returns the voters, and the learners that are promoted automatically. etcd would count both as voting members. */
 function votersToBe({ config, directory }: ClusterView): readonly MemberId[] {
   return [...config.voters, ...config.learners.filter((id) => directory.get(id)?.promoteWhenCaughtUp === true)];
 }
@@ -184,7 +184,7 @@ function checkNewcomer(view: ClusterView, { isLearner, isStrict = false }: Admit
 
 export type UpdatePlan = { readonly kind: 'update'; readonly publication: Publication } | Refused;
 
-/** Other peer URLs for a member. */
+/** Plans a change of a member's peer URLs. */
 export function planUpdate(view: ClusterView, id: MemberId, urls: readonly string[]): UpdatePlan {
   const peerUrls = orderedPeerUrls(urls);
   const peerAddress = dialAddress(peerUrls?.[0] ?? '');
@@ -223,9 +223,9 @@ export type ChangePlan =
 export function planPromote(
   view: ClusterView,
   id: MemberId,
-  /** The learner's log against the leader's. */
+  /** The learner's match index and the leader's last index. */
   progress: { readonly match: number; readonly lastIndex: number } | undefined,
-  /** A voter is refused too. */
+  /** If true, promoting a voter is an error instead of a no-op. */
   learnerOnly = false,
 ): ChangePlan {
   if (view.directory.get(id) === undefined)
@@ -248,7 +248,7 @@ function isCaughtUp(progress: { readonly match: number; readonly lastIndex: numb
   return progress.match >= progress.lastIndex * 0.9;
 }
 
-/** `isStrict`: by etcd's rules, and in its words. `context` is the result of removalContext(). */
+/** Plans a member's removal. `isStrict` selects etcd's checks and errors. `context` is the result of removalContext(). */
 export function planRemove(view: ClusterView, id: MemberId, isStrict = false, context?: Uint8Array): ChangePlan {
   if (view.directory.get(id) === undefined)
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
@@ -260,7 +260,7 @@ export function planRemove(view: ClusterView, id: MemberId, isStrict = false, co
   return { kind: 'change', change: singleChange('remove', id, context), event: 'member-removed' };
 }
 
-/** Without this voter a majority of the others must be up, or the cluster would stand still [M3]. */
+/** Refuses to remove a voter unless a majority of the remaining voters is up, because the cluster could then commit nothing [M3]. */
 function checkQuorum(view: ClusterView, removed: MemberId): Refused | undefined {
   const voters = view.config.voters.filter((id) => id !== removed);
   if (voters.length === 0) return refused('configuration-refused', 'the last voter cannot be removed');
@@ -279,7 +279,7 @@ function checkRemoval(view: ClusterView, removed: MemberId): Refused | undefined
     const message = `${started} of the ${others.length} voters that would remain have been started; ${quorum} are needed`;
     return refused('not-enough-started', message);
   }
-  // One that is down is no part of the quorum that there is.
+  // Removing a voter that is down does not weaken the current quorum.
   const isDown = removed !== view.self && (view.isUnreachable(removed) || !view.isActive(removed));
   const stable = votersToBe(view).filter((id) => view.isStable(id)).length;
   if (!isDown && stable - 1 < quorum) {
@@ -323,12 +323,12 @@ function validate(request: AddRequest): Failure | undefined {
   if (request.name === '') return failure('invalid-argument', 'invalid', 'a member needs a name');
   const overlong = overlongField(request);
   if (overlong !== undefined) return failure('invalid-argument', 'invalid', overlong);
-  // They would break out of a line of the log, or colour a terminal.
+  // Control characters could forge a log line, or send escape codes to a terminal.
   if (/\p{Cc}/u.test(request.name)) {
     return failure('invalid-argument', 'invalid', "a member's name must not contain control characters");
   }
   const { peerAddress, clientAddress } = request;
-  // One without a client address tells it when it comes.
+  // The client address is optional: the member publishes it when it starts.
   const addresses = [peerAddress, ...(clientAddress === '' ? [] : [clientAddress])];
   const wrong = addresses.find((address) => !/^.+:\d{1,5}$/.test(address));
   if (wrong === undefined) return undefined;

@@ -47,7 +47,10 @@ export function originOfLoaded(stamp: unknown, index: number, self: MemberId, se
   return { sources: chain.length > SOURCES_MAX ? [UNKNOWN_SOURCE] : chain, copiedIndex: index, agreedIndex };
 }
 
-/** A copy loses its sources once a later check is equal with two witnesses. Equality among the copies of one source proves nothing. */
+/**
+ * Returns the origin after a check. A copied state counts as independent once a later check finds all hashes equal, with two independent
+ * witnesses. Equality among the copies of one source proves nothing.
+ */
 export function originAfter(origin: Origin, { result, index, witnesses = 0 }: CheckRecord): Origin {
   const isConfirmed = result === 'equal' && witnesses > 1 && index > origin.copiedIndex;
   return isConfirmed ? { ...OWN_ORIGIN, agreedIndex: origin.agreedIndex } : origin;

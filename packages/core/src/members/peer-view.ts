@@ -34,8 +34,8 @@ export interface PeerView {
 }
 
 /**
- * Builds the response to a membership query. `heardOf` lists members that are known to have started, even if the member directory does not
- * show that yet. `reachedAt` holds the members' current addresses.
+ * Builds the response to a membership query. `heardOf` lists members that are known to have started, even if the member list does not show
+ * that yet. `reachedAt` holds the members' current addresses.
  */
 export function peerViewOf(
   ids: { readonly clusterId: number; readonly memberId: MemberId },
@@ -77,7 +77,7 @@ export function tracesIn(raft: Traced): MemberId[] {
   return [raft.core.vote, ...started.map(({ id }) => id)];
 }
 
-/** The publications in the log that this member has not applied yet. */
+/** The member list updates in the log that this member has not applied yet. */
 export function unappliedPublications({ core: { log } }: Traced): Publication[] {
   const found: Publication[] = [];
   for (let index = log.applied + 1; index <= log.lastIndex; index += 1) {

@@ -1,7 +1,7 @@
 /**
  * Tracks this member's peers, their addresses and their reachability.
  *
- * Addresses come from the replicated directory, but a newer address from a peer's handshake takes precedence. While the log is empty, the
+ * Addresses come from the replicated member list, but a newer address from a peer's handshake takes precedence. While the log is empty, the
  * addresses in the join response are used.
  */
 
@@ -71,7 +71,7 @@ export class Peers {
     this.#met.add(peer.id);
     this.#contact(state);
     if (peer.address === '') return false;
-    // Ignore an address that the member directory has since replaced. A peer whose address was changed keeps reporting the old, unreachable
+    // Ignore an address that the member list has since replaced. A peer whose address was changed keeps reporting the old, unreachable
     // address until the peer applies that change.
     if (state.formerAddresses.has(peer.address)) return false;
     if (state.reportedAddress === peer.address) return false;
@@ -243,8 +243,8 @@ export class Peers {
   }
 
   #moved(state: PeerState, from: string, to: string): void {
-    // The member directory has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because
-    // it would override the directory. Keep any other handshake address: it may be newer than the directory's.
+    // The member list has a new address for the peer. Forget the address from the peer's handshake if it is the old address, because it
+    // would override the list. Keep any other handshake address: it may be newer than the list's.
     if (state.reportedAddress === from) state.reportedAddress = undefined;
     state.formerAddresses.add(from);
     state.formerAddresses.delete(to);

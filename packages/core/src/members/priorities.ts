@@ -23,14 +23,17 @@ import type { PriorityMessage } from '@quorate/transport/wire';
 import { CAUGHT_UP_ENTRIES, PRIORITY_DEFAULT } from '../common/limits.js';
 import type { ReplicaOptions } from '../common/options.js';
 
-/** Election timeouts for which a voter must be steady, before any doubling. */
+/**
+ * Election timeouts for which a voter must be responsive and caught up before it is given the leadership. Repeated failures double this
+ * time.
+ */
 const STEADY_ELECTIONS = 20;
 const DOUBLINGS_MAX = 6;
-/** A voter's setbacks are forgotten after this many milliseconds without a new one. */
+/** A voter's count of lost leaderships is reset after this many milliseconds without another loss. */
 const FORGET_MS = 3_600_000;
 /** Milliseconds for which a member declines the leadership after an operator has moved the leadership away from it. */
 const REST_MS = 600_000;
-/** Rounds between two announcements of a follower. */
+/** Polling rounds between two announcements of a follower's priority. */
 const ANNOUNCE_ROUNDS = 4;
 /** Rounds after which a silent voter has the default priority again. It may have restarted with the default, and then announces nothing. */
 const EXPIRY_ROUNDS = 4 * ANNOUNCE_ROUNDS;
@@ -55,7 +58,7 @@ interface Standing {
   readonly priority: number;
   /** The round of the voter's latest message. */
   readonly round: number;
-  /** The first round of the voter's unbroken series of good responses, or Infinity if the latest was not good. */
+  /** The round since which the voter has always been caught up and willing to lead, or Infinity if it is not now. */
   readonly sinceRound: number;
 }
 
@@ -80,7 +83,7 @@ export class Priorities {
     // A transfer must end within an election timeout, so the target may lag by only half of that. A follower can take a heartbeat interval
     // to learn of a commit.
     this.#roundTicks = Math.max(Math.ceil(options.electionTicks / 2), 2 * options.heartbeatTicks);
-    // A restart can fit between two rounds. The leader must notice it, so the first responses decline.
+    // Decline the leadership for the first rounds, so that the leader notices even a restart that fits between two rounds.
     this.#restUntilTick = 2 * this.#roundTicks;
   }
 
@@ -129,7 +132,10 @@ export class Priorities {
     this.#restUntilTick = this.#nowTick + REST_MS / this.#options.tickMs;
   }
 
-  /** The other active voters that do not differ, best first: those that have caught up, then by priority, then by the length of the log. */
+  /**
+   * The other active voters whose state has not diverged, best first: those that have caught up, then by priority, then by the length of
+   * the log.
+   */
   successors(): readonly MemberId[] {
     const { progress, commit, config } = this.#owner.raft.status();
     const rankOf = ({ member, match }: { member: MemberId; match: number }): number =>
@@ -175,7 +181,7 @@ export class Priorities {
       : standing.priority;
   }
 
-  /** The steady voter with the highest priority. */
+  /** Returns the voter with the highest priority among those that have been healthy for long enough. */
   #preferred(): MemberId | undefined {
     return this.#owner.raft.config.voters
       .filter((voter) => this.#isSteady(voter))
@@ -185,7 +191,7 @@ export class Priorities {
   #isSteady(voter: MemberId): boolean {
     const standing = this.#standings.get(voter);
     if (standing === undefined || standing.round < this.#round - 1) return false;
-    // The first setback is free, because every restart of a leader is one.
+    // The first lost leadership does not double the wait, because every restart of a leader causes one.
     const doublings = Math.min(DOUBLINGS_MAX, Math.max(0, this.#setbacksOf(voter) - 1));
     return this.#round - standing.sinceRound >= this.#steadyRounds * 2 ** doublings;
   }
@@ -198,7 +204,7 @@ export class Priorities {
     trace.event('priority-handover', { to, priority: this.#priorityOf(to), ownPriority: this.#options.priority });
   }
 
-  /** Records that `leader` leads. That is a setback for the previous holder, who must then be steady anew. */
+  /** Records a new leader. This counts as a lost leadership for the previous one, whose waiting period starts again. */
   #passTo(leader: MemberId): void {
     const holder = this.#holder;
     this.#holder = leader;

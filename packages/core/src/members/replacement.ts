@@ -12,7 +12,7 @@ import { type Failure, failure } from '../common/failure.js';
 import { memberIdText } from '../common/member-id.js';
 import { type AddPlan, type ClusterView, planJoining } from './membership.js';
 
-/** The refusal of a cluster that may have members which do not know the request. */
+/** Refuses a repair if the cluster version is so old that some members may not support the request. */
 export function tooOldToReplace(clusterVersion: number): Failure | undefined {
   if (clusterVersion >= SINCE.repair) return undefined;
   const message = `a repair needs cluster version ${SINCE.repair}, and the cluster is at ${clusterVersion}`;
@@ -31,7 +31,8 @@ export function planReplace(
   const present = directory.get(id);
   if (present === undefined) {
     const granted = directory.list().find((member) => member.instance === instance);
-    // A voter has run under the granted id, so the request comes from an older copy of its directory, without its votes and its log.
+    // A repeated request gets the same new id, unless that id is already a voter. The request then comes from an older copy of the data
+    // directory, which lacks that voter's votes and log.
     if (granted !== undefined && !isVoter(config, granted.id)) return { kind: 'exists', member: granted };
     if (directory.isRemoved(id)) return refused('removed', 'this member was removed from the cluster');
     return refused('member-not-found', `no member has the id ${memberIdText(id)}`);
@@ -49,7 +50,8 @@ export function planReplace(
   if (returning !== undefined) {
     return refused('busy', `members are repaired one at a time, and ${returning.name} has not caught up yet`);
   }
-  // The change would stay in the leader's log, and remove the member if it ever returned with its old files.
+  // With two voters the change could not commit. It would stay in the leader's log, and remove the member if it ever returned with its old
+  // files.
   if (isVoter(config, id) && config.voters.length === 2) {
     return refused('configuration-refused', 'a cluster of two voters has no majority without this member');
   }

@@ -1,17 +1,17 @@
 /**
- * Decides whether a member has met a second cluster where it expects its own, and whether the member must then report that it is not ready
- * [M9]. Two clusters come from a wiped member that bootstraps again, from a backup restored on several machines, or from
- * `--force-new-cluster` beside members that still run.
+ * Detects a split brain: decides whether a member has met a second cluster where it expects its own, and whether the member must then
+ * report that it is not ready [M9]. Two clusters come from a wiped member that bootstraps again, from a backup restored on several
+ * machines, or from `--force-new-cluster` beside members that still run.
  *
  *     the second cluster                                this member
  *     has this cluster's id and an unknown leader       not ready: this side has forced the others out
  *     has another id, lists or dials this member        not ready if it is alone in its cluster
  *     has another id and a leader                       not ready unless its own cluster has more voters
- *     has made this member give way                     not ready while any of its members responds or dials
+ *     has made this member yield                        not ready while any of its members responds or dials
  *
- * A cluster of several members does not give way to a smaller one or to one without a leader. One stray process could otherwise take a
- * working cluster out of service. But once a member has given way, leaders and sizes no longer matter: the other cluster may regain its
- * leader, and the writes that this member acknowledged in between would be discarded with its data.
+ * A cluster of several members does not yield (stop serving) to a smaller one or to one without a leader. One stray process could otherwise
+ * take a working cluster out of service. But once a member has yielded, leaders and sizes no longer matter: the other cluster may regain
+ * its leader, and the writes that this member acknowledged in between would be discarded with its data.
  */
 import type { MemberId } from '@quorate/raft';
 import { memberIdText } from '../common/member-id.js';
@@ -38,12 +38,12 @@ export interface SecondCluster {
   readonly mustYield: boolean;
 }
 
-/** Stands for the cluster to which a member gives way, if the member has lost that cluster's id. No cluster has the id 0. */
+/** Wildcard for the cluster that this member has stopped serving for, if the member has lost that cluster's id. No cluster has the id 0. */
 export const ANY_CLUSTER = 0;
 
 /**
  * `others` are the reports from the join addresses. `diallingId` is the id of another cluster that dials this member, and `yieldedId` that
- * of the cluster to which this member already gives way.
+ * of the cluster because of which this member has already stopped serving.
  */
 export function secondCluster(
   own: ClusterReport,
@@ -80,7 +80,10 @@ function forked(own: ClusterReport, other: ClusterReport): SecondCluster | undef
   return { clusterId: other.clusterId, reason, mustYield: true };
 }
 
-/** `other` has the id of the cluster to which this member gives way. After a forced start, this member's own cluster has that id too. */
+/**
+ * Reports that the cluster to which this member has yielded still runs. `other` has that cluster's id. After a forced start, this member's
+ * own cluster has that id too.
+ */
 function remaining(own: ClusterReport, { clusterId, id, name }: ClusterReport): SecondCluster | undefined {
   if (clusterId === own.clusterId && own.members.some((member) => member.id === id)) return undefined;
   return { clusterId, reason: `${describe(own)}, and ${name} of the second cluster still runs`, mustYield: true };

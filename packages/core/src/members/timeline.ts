@@ -1,8 +1,8 @@
 /**
- * A timeline names one history of the log, so that a backup never mixes two of them. It is part of the member directory.
+ * A timeline names one history of the log, so that a backup never mixes two of them. It is part of the member list.
  *
- * A restore and a forced new cluster begin another history. Neither can draw a random id, because members restore by themselves and must
- * end up with equal states. They only record the branch, and the next leader that has backup settings draws the id:
+ * A restore and a forced new cluster begin another history. Neither can generate a random id, because members restore by themselves and
+ * must end up with equal states. They only record the branch, and the next leader that has backup settings generates the id:
  *
  *     timeline A --restore or force--> no timeline, branch (A, index) --a leader's entry--> timeline B with parent (A, index)
  *
@@ -10,7 +10,7 @@
  */
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape } from '../common/json-shape.js';
 
-/** The place where a history has left a timeline. */
+/** The point at which a restored or forced cluster diverged from a backup timeline. */
 export interface Branch {
   /** Id of the timeline that was left. */
   readonly id: string;
@@ -24,10 +24,13 @@ export interface Timeline {
   readonly parent?: Branch | undefined;
 }
 
-/** A directory to which the cluster has uploaded. A new member learns from it that a bare mount point is no new place. */
+/**
+ * A directory that the cluster has uploaded backups to. The record keeps a new member from mistaking an empty mount point for a new backup
+ * location.
+ */
 export interface BackupDirectory {
   readonly url: string;
-  /** The number that a leader has last left in the directory. */
+  /** The generation number that a leader last wrote to the directory. */
   readonly generation: number;
 }
 

@@ -1,4 +1,4 @@
-/** Publishes this member's name and addresses whenever they differ from its record in the directory. */
+/** Publishes this member's name and addresses whenever they differ from its record in the member list. */
 
 import type { ReplicaOptions } from '../common/options.js';
 import type { Directory, DirectoryMember, Publication } from '../members/directory.js';
@@ -28,7 +28,10 @@ export class Publishing {
     this.#administer = administer;
   }
 
-  /** Publishes this member's name and addresses if its directory record is out of date. Call this at each tick while a leader is known. */
+  /**
+   * Publishes this member's name and addresses if its record in the member list is out of date. Call this at each tick while a leader is
+   * known.
+   */
   tick(directory: Directory): void {
     if (this.#isUnderWay) return;
     const publication = publicationOf(this.#publisher, directory);
@@ -40,7 +43,7 @@ export class Publishing {
   }
 }
 
-/** Returns this member's name and addresses for publishing, or undefined if the member directory is up to date. */
+/** Returns this member's name and addresses for publishing, or undefined if the member list is up to date. */
 export function publicationOf(publisher: Publisher, directory: Directory): Publication | undefined {
   const known = directory.get(publisher.memberId);
   if (known === undefined) return undefined;
@@ -62,8 +65,8 @@ export function publicationOf(publisher: Publisher, directory: Directory): Publi
 /**
  * Returns an update that corrects the scheme (http or https) of this member's peer URL.
  *
- * The correction is published on its own, after the member's other fields. If another member already has the corrected URL, the member
- * directory ignores the whole update, and any other fields in it would be lost too.
+ * The correction is published on its own, after the member's other fields. If another member already has the corrected URL, the member list
+ * ignores the whole update, and any other fields in it would be lost too.
  */
 function schemePublication(
   { memberId: id, peerAddress, isPeerSecure }: Publisher,

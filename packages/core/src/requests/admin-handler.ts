@@ -1,7 +1,4 @@
-/**
- * The leader's membership duties: handling membership requests and promoting learners that have caught up. Store maintenance is in
- * store-tasks.ts.
- */
+/** Handles membership requests on the leader, and promotes learners that have caught up. Store maintenance is in store-tasks.ts. */
 
 import type { RandomStream, Tracer } from '@quorate/io';
 import { type ConfigChange, isLearner, isVoter, type MemberId, NO_MEMBER, type Raft } from '@quorate/raft';
@@ -119,13 +116,13 @@ export class LeaderDuties {
         break;
       case 'places':
         // A `places` request asks for the log indexes of the commands that the requester has forwarded. Only the leader's own request gets
-        // here, because the router answers those of other members. A leader forwards no commands, so the response is empty.
+        // here, because the router handles those of other members. A leader forwards no commands, so the response is empty.
         this.#succeed(request, this.#options.memberId);
         break;
     }
   }
 
-  /** Judges the request's caller, at every attempt. If the result is false, the request has been refused or queued for a retry. */
+  /** Authorizes the request's caller, at every attempt. If the result is false, the request has been refused or queued for a retry. */
   #admits(request: AdminRequest): boolean {
     const { caller } = request.operation;
     if (caller === undefined) return true;
@@ -158,7 +155,10 @@ export class LeaderDuties {
     this.#promoteCaughtUp();
   }
 
-  /** Raft has given up a transfer, and its target has not campaigned since. A frozen target may yet do so, so the outcome is unknown. */
+  /**
+   * Fails the leadership transfers that Raft has abandoned, and whose target has not campaigned since. A frozen target may yet do so, so
+   * the outcome is unknown.
+   */
   #endFailedTransfers(): void {
     if (this.pending === 0) return;
     for (const request of this.#transfers.splice(0)) this.#owner.requests.end(request, { ...late, outcome: 'unknown' });
@@ -320,7 +320,7 @@ export class LeaderDuties {
     }
   }
 
-  /** NO_MEMBER stands for the best successor. Returns false if the transfer cannot begin. */
+  /** Starts a leadership transfer. A target of NO_MEMBER selects the best successor. Returns false if the transfer cannot begin. */
   #beginTransfer(target: MemberId): boolean {
     const { raft, priorities, peers } = this.#owner;
     // Writes wait during a transfer, so none begins to a voter that does not acknowledge this leader.
@@ -342,8 +342,7 @@ export class LeaderDuties {
     }
     const applied = (): void => {
       const urls = this.#owner.state().directory.get(publication.id)?.peerUrls.join(',');
-      // Check that the update took effect. The member directory ignores the update if another member has taken one of the URLs in the
-      // meantime.
+      // Check that the update took effect. The member list ignores the update if another member has taken one of the URLs in the meantime.
       const isTaken = publication.peerUrls !== undefined && publication.peerUrls.join(',') !== urls;
       if (isTaken) request.done(failure('member-exists', 'rejected', 'another member has one of the URLs'));
       else this.#succeed(request, publication.id);

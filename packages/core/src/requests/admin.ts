@@ -30,8 +30,8 @@ export interface NeededRevisions {
 
 export type AdminOperation = AdminTask & {
   /**
-   * The client on whose behalf a member asks, with the auth revision at which that member judged the client. An anonymous client has an
-   * empty name. Absent if the member asks for itself or for its owner.
+   * The client on whose behalf a member asks, with the auth revision at which that member authorized the client. An anonymous client has an
+   * empty name. Absent if the member asks for itself or for the program that embeds it.
    */
   readonly caller?: NamedAuthor | undefined;
 };

@@ -5,7 +5,7 @@
  * until the member has caught up once, and a call that arrives earlier waits for that.
  *
  * Without a majority, a member can never catch up. The operator then needs its status and a backup, which the member grants on the
- * permissions that it knows. A member that gives way to a second cluster grants no more than that, because its data is about to be
+ * permissions that it knows. A member that has yielded to a second cluster grants no more than that, because its data is about to be
  * discarded. Probes, metrics and calls with a member's credentials do not pass this gate.
  */
 import type { MemberId } from '@quorate/raft';
@@ -26,7 +26,7 @@ export function behindOf(
   return state.directory.get(self) === undefined ? 'joining' : 'restarted';
 }
 
-/** The part of a member's door that the gate needs. */
+/** The part of `member.door`, the API for protocol servers, that the gate needs. */
 export interface GatedDoor {
   readonly behind?: Behind | undefined;
   read(consistency: 'linearizable', done: ReadDone): void;
@@ -43,12 +43,12 @@ export type Purpose = 'data' | 'status' | 'backup' | 'local-backup';
 export interface ClientGateOptions {
   /** Keeps the gate closed until the cluster has enabled authentication for the first time. */
   readonly isAuthRequired?: boolean | undefined;
-  /** Returns true while the member gives way to a second cluster (second-cluster.ts). */
+  /** Returns true while the member has stopped serving because of a second cluster (second-cluster.ts). */
   readonly isYielding?: (() => boolean) | undefined;
 }
 
 const PASSED = success(undefined);
-// All refusals have the code `no-leader`, because clients answer that code by trying another member.
+// All refusals have the code `no-leader`, because clients react to that code by trying another member.
 const BEHIND = failure('no-leader', 'rejected', 'this member has not caught up with its cluster since it started');
 const UNPROTECTED = failure('no-leader', 'rejected', 'this member serves no client until authentication is enabled');
 const YIELDING = failure(
@@ -62,7 +62,7 @@ export class ClientGate {
   readonly #isAuthRequired: boolean;
   readonly #isYielding: () => boolean;
 
-  /** `door` is the member's own door, not that of a user. */
+  /** `door` must be `member.door` itself, not a view restricted to one user. */
   constructor(door: GatedDoor, { isAuthRequired = false, isYielding = (): boolean => false }: ClientGateOptions = {}) {
     this.#door = door;
     this.#isAuthRequired = isAuthRequired;
@@ -82,15 +82,15 @@ export class ClientGate {
     return this.#isAuthRequired && this.#door.rights().auth.tokenKey.length === 0;
   }
 
-  /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be judged afterwards. */
+  /** Calls `done` once the member may serve the call, or with the reason why it may not. The caller must still be authorized afterwards. */
   pass(purpose: Purpose, done: (result: Result<undefined>) => void): void {
     const door = this.#door;
     if (purpose === 'data' && this.#isYielding()) {
       done(YIELDING);
       return;
     }
-    // A backup contains all secrets, so even an open gate first tries to learn of the caller's deletion. A status that needs a user
-    // waits for no leader, because an operator asks several members with a short timeout.
+    // A backup contains all secrets, so even an open gate first catches up, in case the caller's user was deleted. An authenticated status
+    // call does not wait for a leader, because an operator asks several members with a short timeout.
     const isImmediate = this.#canJudge
       ? purpose === 'data' || purpose === 'status'
       : purpose === 'status' && door.rights().auth.isEnabled && this.#helpsRecovery(purpose);

@@ -1,16 +1,16 @@
 /**
- * Encodes the bodies of the `forward` and `forward-reply` messages (docs/internals/wire-format.md). A member uses these messages to forward requests
- * to the leader:
+ * Encodes the bodies of the `forward` and `forward-reply` messages (docs/internals/wire-format.md). A member uses these messages to forward
+ * requests to the leader:
  *
  *     follower                              leader
  *     'command' + bytes             ->      proposes it
  *                                   <-      'placed' index, term          before the entry itself, on the same connection
  *                                   <-      the entry, its commit
- *     applies it, answers its client
+ *     applies it, responds to its client
  *
- * The follower thus answers its client from its own state, and learns the outcome from the log even if the leader fails.
+ * The follower thus responds to its client from its own state, and learns the outcome from the log even if the leader fails.
  *
- * The body of a `forward` is one byte for the kind (FORWARD_KINDS), followed by the request. The leader answers each request once and
+ * The body of a `forward` is one byte for the kind (FORWARD_KINDS), followed by the request. The leader replies to each request once and
  * ignores duplicates. A reply with the status `ok` has this form:
  *
  *     kind         reason      body

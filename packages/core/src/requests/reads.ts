@@ -1,14 +1,13 @@
 /**
  * Linearizable reads (Raft thesis 6.4, ReadIndex).
  *
- * All reads that arrive in one turn share one request for a read index, named by a context. The leader answers it with
- * its commit index once a quorum has confirmed that it still leads; a read of that batch may be served as soon as the
- * state machine has applied that index.
+ * All reads that arrive in one turn share one request for a read index, named by a context. The leader responds with its commit index once
+ * a quorum has confirmed that it still leads; a read of that batch may be served as soon as the state machine has applied that index.
  *
- * Safety. The context of a batch is issued after all its reads arrived, so the confirmation is later than the beginning of
- * each of them: every write acknowledged before is at or below the index. A batch that got no response is issued again under a
- * NEW context, because confirmations of the old one that are still under way would be older than reads that joined
- * meanwhile [B7]. A read never joins a batch that has been issued.
+ * Safety. The context of a batch is issued after all its reads arrived, so the confirmation is later than the beginning of each of them:
+ * every write acknowledged before is at or below the index. A batch that got no response is issued again under a NEW context, because
+ * confirmations of the old one that are still under way would be older than reads that joined meanwhile [B7]. A read never joins a batch
+ * that has been issued.
  */
 import type { ReadState } from '@quorate/raft';
 import { type Failure, failure, noLeader, type Result, success } from '../common/failure.js';
@@ -45,11 +44,11 @@ export interface ReadIndexSource {
 }
 
 export class Reads {
-  /** Arrived, not yet issued. */
+  /** Reads for which no read index has been requested yet. */
   #waiting: Read[] = [];
-  /** Issued, not yet answered, by context. */
+  /** Batches that wait for their read index, by request context. */
   readonly #issued = new NumberWindow<Batch>();
-  /** Answered with an index that is not applied yet, in the order of the responses. */
+  /** Batches whose read index is not applied yet, in the order of the responses. */
   #confirmed: ConfirmedBatch[] = [];
   readonly #owner: ReadsOwner;
   #context: number;
@@ -57,12 +56,15 @@ export class Reads {
   /** Whether a read has been served since the start, which proves that this member has caught up once. */
   hasServed = false;
   failedTotal = 0;
-  /** Requests for a read index that were made again, for want of a response. */
+  /** Number of read index requests that were repeated because no response came. */
   reissuedTotal = 0;
-  /** Serializable reads, which ask nobody and are served at once: counted by those who serve them. */
+  /** Number of serializable reads. They bypass this class, so the code that serves them increments the counter. */
   serializableTotal = 0;
 
-  /** `firstContext`: where contexts begin; drawn anew at each start, so that a response to a former life confirms nothing. */
+  /**
+   * `firstContext` is the first id for read index requests. It is random at each start, so that a response from before a restart confirms
+   * nothing.
+   */
   constructor(firstContext: number, owner: ReadsOwner) {
     this.#context = firstContext;
     this.#owner = owner;
@@ -86,7 +88,7 @@ export class Reads {
     this.#waiting.push({ done, deadlineTick });
   }
 
-  /** Issues one request for everything that waits. */
+  /** Requests one read index for all waiting reads. */
   issue(source: ReadIndexSource, nowTick: number): void {
     if (this.#waiting.length === 0) return;
     const context = this.#context + 1;
@@ -117,7 +119,7 @@ export class Reads {
     }
   }
 
-  /** Puts every batch that was issued before `beforeTick` back: it is issued again, under a new context. */
+  /** Requeues the batches issued before `beforeTick`, so that they request a read index again under a new context. */
   reissue(beforeTick: number): void {
     for (const { reads } of this.#issued.takeIf(({ issuedTick }) => issuedTick < beforeTick)) {
       this.#waiting.push(...reads);
@@ -126,8 +128,8 @@ export class Reads {
   }
 
   /**
-   * Ends the reads whose time is up, wherever they stand: while a leader is known that never answers, they are waiting only from
-   * reissue() to the next issue(). A batch that is left without reads goes with its response, or with reissue().
+   * Fails the timed-out reads in every stage: with an unresponsive leader, reads are in `#waiting` only from reissue() to the next issue().
+   * An emptied batch is removed by its response, or by reissue().
    */
   expire(nowTick: number): void {
     if (this.#count === 0) return;
@@ -143,7 +145,7 @@ export class Reads {
     this.#confirmed = kept;
   }
 
-  /** Ends every read that waits for a leader. */
+  /** Fails every read that waits for a leader. */
   failWaiting(): void {
     this.#endAll(noLeader);
   }
@@ -161,7 +163,7 @@ export class Reads {
     for (const read of reads) this.#end(read, reason);
   }
 
-  /** Returns those whose time is not up. */
+  /** Fails the timed-out reads, and returns the others. */
   #endLate(reads: readonly Read[], nowTick: number): Read[] {
     const kept: Read[] = [];
     for (const read of reads) {

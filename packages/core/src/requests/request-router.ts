@@ -1,9 +1,8 @@
 /**
- * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader or room in
- * the quota.
+ * Decides where a request goes: into this member's log, to the leader, or into a queue until there is a leader or free space in the quota.
  *
  * A request is forwarded once, over the connection to the leader. The leader's reply depends on the kind of request:
- * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then answers its client
+ * - For a store command, the reply is the command's log position. The forwarding member applies that entry, then responds to its client
  *   (forwards.ts).
  * - For any other request, the reply is the result. The forwarding member applies the request's entry, then passes the result on.
  *
@@ -105,7 +104,9 @@ export interface RequestRouterOwner {
    * term (see cluster-time.ts).
    */
   stampMs(data: Uint8Array): number | undefined;
-  /** Leader only. Proposes the date of the next write if the log lacks it, and returns Raft's refusal, if any (date-entries.ts). */
+  /**
+   * Leader only. Proposes the wall-clock time of the next write if the log lacks it, and returns Raft's refusal, if any (date-entries.ts).
+   */
   proposeDate(): ProposeResult | undefined;
   /** Leader only. True while overdue keys are being deleted (overdue-keys.ts). */
   isHolding(): boolean;
@@ -127,7 +128,7 @@ export class RequestRouter {
   /** Listeners that the leader notifies when it applies a forwarded command. All commands from one follower share one listener. */
   readonly #followers = new Map<MemberId, Proposed>();
   #isAsking = false;
-  /** Tick by which a slow link has carried the large commands that are under way. */
+  /** Tick by which even a slow link will have delivered the large commands in flight. */
   #bulkSentTick = 0;
   /** Bytes of the commands that wait for pending writes. While there are any, later commands wait too, so that they keep their order. */
   #heldBytes = 0;
@@ -409,13 +410,13 @@ export class RequestRouter {
       this.#owner.requestTurn();
       return;
     }
-    // A renewal never waits, because the leader's own proposal to expire the lease would overtake it.
+    // A lease renewal never waits, because the leader's own proposal to expire the lease would overtake it.
     const renews = isRenewal(request.data);
     if (this.#owner.isHolding() && !renews) {
       requests.wait(request);
       return;
     }
-    // The date comes first, because the quota notes the index that the command will have.
+    // Propose the date entry first, because the quota check records the log index that the command will have.
     const undated = renews ? undefined : this.#owner.proposeDate();
     const verdict = this.#heldBytes > 0 && !renews ? 'wait' : this.#owner.checkQuota(request.data);
     if (verdict === 'wait') {
@@ -427,7 +428,7 @@ export class RequestRouter {
       else request.done(verdict);
       return;
     }
-    // The request keeps its own bytes, because the next attempt may need other keys.
+    // Leave `request.data` unchanged, because a retry of a rate-limit check may need other keys.
     const data = verdict ?? request.data;
     if (carriesTime(data)) {
       const timeMs = this.#owner.stampMs(data);

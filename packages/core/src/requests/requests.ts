@@ -2,16 +2,16 @@
  * Tracks pending write requests. Each is in one of these states:
  *
  *   waiting     not proposed: no leader is known, the leader is handing leadership over, or pending writes have reserved the quota
- *   forwarded   sent to the leader, which answers with its log position or its outcome
+ *   forwarded   sent to the leader, which replies with its log position or its outcome
  *   proposed    in the log at an index and a term; the outcome depends on which entry is applied at that index
- *   delayed     answered, but this member has not yet applied the entry that the response depends on
+ *   delayed     has a response, but this member has not yet applied the entry that the response depends on
  *
  * If the entry applied at a proposal's index has a different term, the proposal was overwritten. Raft's log matching property guarantees
  * that it can never commit, so the request had no effect and returns to `waiting`. The same holds once an entry of a later term is applied
  * before the proposal's index, because terms never decrease along a log. A quiet cluster might never fill that index.
  *
- * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed
- * out. The member then answers "outcome unknown" and never proposes the request again.
+ * Sometimes this member cannot know the outcome: a snapshot skipped the index, there was no leader for too long, or the request timed out.
+ * The member then reports "outcome unknown" and never proposes the request again.
  */
 
 import { assertionFailed } from '@quorate/common/assert';
@@ -176,7 +176,7 @@ interface Delayed {
 
 /** Maximum number of request ids in one query about lost replies. */
 const LOST_MAX = 1_000;
-/** Maximum number of times to ask the leader about a lost reply. A leader that never answers probably lacks this feature. */
+/** Maximum number of times to ask the leader about a lost reply. A leader that never responds probably lacks this feature. */
 const QUESTIONS = 4;
 /** Maximum number of entry outcomes cached while recovering from lost replies. */
 const OUTCOMES_MAX = 10_000;
@@ -206,7 +206,7 @@ export class Requests {
     this.#nextForwardId = firstForwardId;
   }
 
-  /** Number of requests sent to the leader and not answered. */
+  /** Number of forwarded requests that await the leader's reply. */
   get forwarded(): number {
     return this.#forwarded.size;
   }
@@ -270,7 +270,7 @@ export class Requests {
     return proposed instanceof CommandRequest && proposed.takesLong ? 'long' : 'whole';
   }
 
-  /** Like applied(), for an entry whose need is `long`. */
+  /** Like applied(), for an entry whose response has large reads that were postponed. */
   appliedLong(index: number, answer: LongAnswer, resultsMax: number): void {
     (this.#proposed.take(index) as CommandRequest).appliedLong(answer, resultsMax);
   }
@@ -306,7 +306,10 @@ export class Requests {
     for (const proposed of this.#takeDisplaced((at) => at <= index)) this.#failProposed(proposed, outcomeUnknown);
   }
 
-  /** Decides the proposals of earlier terms. Call this after applying entries or a snapshot, with the term of the last entry. */
+  /**
+   * Treats pending proposals of earlier terms as overwritten. Call this after applying entries or a snapshot, with the term of the last
+   * entry.
+   */
   reachedTerm(term: number): void {
     if (term === this.#appliedTerm) return;
     this.#appliedTerm = term;
@@ -356,7 +359,7 @@ export class Requests {
     return id;
   }
 
-  /** Removes and returns the request that member `from` has answered. Returns undefined if the request is no longer pending. */
+  /** Removes and returns the request that member `from` has replied to. Returns undefined if the request is no longer pending. */
   takeForwarded(id: number, from: MemberId): Request | undefined {
     const forwarded = this.#forwarded.get(id);
     if (forwarded === undefined || forwarded.to !== from) return undefined;
@@ -426,7 +429,7 @@ export class Requests {
 
   /**
    * Shortens the deadlines of requests that were sent to a former leader, because that member may be down or partitioned. A write with a
-   * ticket waits least, because its caller repeats it.
+   * request id gets the shortest deadline, because its caller can safely retry it.
    */
   leaderChanged(
     leader: MemberId,

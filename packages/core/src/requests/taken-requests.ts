@@ -64,7 +64,7 @@ export class TakenRequests {
    * - NEVER, if it was refused or has not arrived;
    * - undefined, if it is too old to be tracked.
    *
-   * The response NEVER is final: it is recorded, so that the request is dropped if it arrives later.
+   * The result NEVER is final: it is recorded, so that the request is dropped if it arrives later.
    */
   find(from: MemberId, requestId: number): number | undefined {
     const { ids, indexes } = this.#of(from, requestId);

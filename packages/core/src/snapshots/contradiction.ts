@@ -1,6 +1,6 @@
 /**
- * Compares a member's state with a later state of the same log, although no check can hash the two at one index. Data that no entry in
- * between has changed must be the same in both.
+ * Compares a member's state with a later state of the same log, whose hashes are not comparable because their indexes differ. Data that no
+ * entry in between has changed must be the same in both.
  */
 
 import type { Platform } from '@quorate/io';
@@ -32,7 +32,10 @@ export function* contradiction(own: State, offered: State, platform: Platform): 
   return undefined;
 }
 
-/** Without the history, `later` cannot tell a deleted key from a lost one, and has no old value of a key that was written since. */
+/**
+ * Compares the keys of both stores. If its history is compacted, `later` cannot tell a deleted key from a lost one, and has no old value of
+ * a key that was written since.
+ */
 function* keyContradiction(earlier: Store, later: Store, platform: Platform): Generator<void, string | undefined> {
   const { revision, keyCount } = earlier;
   // A new member has nothing to compare, and should not wait for a walk over all keys.

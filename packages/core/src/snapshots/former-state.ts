@@ -1,6 +1,7 @@
 /**
- * Saves a member's state before a snapshot that contradicts it takes its place [V7]. Nothing says which of the two is right, and the member
- * may hold the last sound state. The file has the format of a snapshot. It replaces no earlier one, whose right values the member has lost since.
+ * Saves a member's state before a snapshot that contradicts it replaces it [V7]. Nothing says which of the two is right, and the member may
+ * hold the last intact state. The file has the format of a snapshot. Earlier files are kept, because they may hold correct values that the
+ * member has since lost.
  */
 import type { Disk, DiskDone, Platform } from '@quorate/io';
 import { type DirectoryIds, type DiskStep, inOrder, SYNC_BYTES, TEMPORARY_SUFFIX } from '@quorate/wal';
@@ -9,7 +10,7 @@ import type { FrozenState } from '../state/state-machine.js';
 
 const TEMPORARY = `former-state.db${TEMPORARY_SUFFIX}`;
 
-/** The files are not in `former-data`, because a repair deletes that directory. */
+/** Whether a file name is that of a saved state. These files are not in `former-data`, because a repair deletes that directory. */
 export function isFormerState(name: string): boolean {
   return /^former-state(?:-\d+)?\.db$/.test(name);
 }
@@ -21,7 +22,7 @@ export function freeFormerName(disk: Disk): string {
   return name;
 }
 
-/** Returns whether a state is saved, and removes the part of one that a crash has left. If that fails, the next start tries again. */
+/** Returns whether a saved state exists, and removes a partial file left by a crash. If the removal fails, the next start tries again. */
 export function recoverFormerStates(disk: Disk): boolean {
   const names = disk.list('');
   if (names.includes(TEMPORARY)) disk.remove(TEMPORARY, () => {});

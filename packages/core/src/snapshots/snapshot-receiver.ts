@@ -36,7 +36,10 @@ export interface SnapshotReceiverOptions {
   readonly clock: Clock;
   readonly took: WorkListener['took'];
   send(to: MemberId, message: PeerMessage): void;
-  /** Prepares the member for losing its state to `state`. Each step gets a turn; a step that has to wait requests the next turn itself. */
+  /**
+   * Prepares for replacing the member's state with `state`. Each step runs in one turn of the main loop; a step that waits requests the
+   * next turn itself.
+   */
   makeWayFor(state: StateMachine, from: MemberId): Iterator<void, void>;
   /** Called with a complete, durable snapshot. The callee reports the outcome to the sender through `snapshot.done`. */
   arrived(snapshot: ArrivedSnapshot): void;
@@ -74,7 +77,7 @@ interface Transfer {
   readonly buffers: Uint8Array[];
 }
 
-/** A snapshot that is fully written, but not yet offered. */
+/** A snapshot that is fully written, but not yet passed to Raft. */
 interface Finishing {
   readonly transfer: Transfer;
   readonly steps: Iterator<void, void>;
@@ -197,12 +200,12 @@ export class SnapshotReceiver {
     });
   }
 
-  /** Responds to a marker (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from before a restart. */
+  /** Responds to a loss probe (snapshot-sender.ts), or to a chunk of a transfer that is complete, dropped, or from before a restart. */
   #answerOther(from: MemberId, transferId: number): void {
     const [transfer, whole] = [this.#transfer, this.#whole];
     const isWriting = transfer !== undefined && transfer.writtenBytes < transfer.receivedBytes;
     if (whole?.transferId === transferId) this.#reply(from, transferId, whole.status, 0);
-    // While this member owes an acknowledgement, a rejection would make the sender repeat chunks that have arrived.
+    // Stay silent while an acknowledgement is pending: a rejection would make the sender repeat chunks that have arrived.
     else if (!isWriting && whole?.status !== 'receiving') this.#reply(from, transferId, 'rejected', 0);
   }
 

@@ -6,8 +6,8 @@
  * kept, so that a transfer continues after a lost connection. A follower that restarts loses the chunks received so far and rejects the
  * transfer, and Raft then starts a new transfer.
  *
- * Silence does not tell a lost chunk from one on a narrow link. So a transfer that waits sends a marker: an empty chunk with an unused
- * transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is lost if a later marker has come back and
+ * A timeout cannot distinguish a lost chunk from one on a slow link. So a transfer that waits sends a probe: an empty chunk with an unused
+ * transfer id, which the follower rejects by that id. The channel keeps its order, so a chunk is lost if a later probe has come back and
  * the chunk is still not acknowledged. Only then is it sent again [N6].
  */
 
@@ -25,11 +25,11 @@ export interface SnapshotSenderOptions {
   readonly chunkBytes: number;
   /** The first transfer id. Randomised at startup, so that receivers cannot confuse new transfers with those from before a restart. */
   readonly firstTransferId: number;
-  /** A transfer that has sent nothing for this many ticks repeats its lost chunks, or sends a marker. */
+  /** A transfer that has sent nothing for this many ticks repeats its lost chunks, or sends a probe to detect losses. */
   readonly resendTicks: number;
   /** If no acknowledgement arrives for this many ticks, the transfer fails unless the follower is active. */
   readonly giveUpTicks: number;
-  /** The bytes that the log has taken so far, and those that it keeps in memory for a follower that catches up. */
+  /** Total bytes appended to the log, and the maximum that the log keeps in memory for a follower that catches up. */
   readonly window: { readonly appendedBytes: number; readonly bytesMax: number };
   readonly trace: Tracer;
   /** Whether the follower responds to heartbeats. */
@@ -42,7 +42,7 @@ interface Chunk {
   readonly offset: number;
   readonly bytes: Uint8Array;
   readonly last: boolean;
-  /** The lowest id that a marker sent after this chunk can have. */
+  /** The lowest id that a loss probe sent after this chunk can have. */
   nextMarker: number;
 }
 
@@ -52,7 +52,7 @@ interface Transfer {
   /** True if the store may not abort this transfer. */
   readonly isSpared: boolean;
   readonly state: FrozenState;
-  /** The window's `appendedBytes` at which this transfer fails. */
+  /** The transfer fails once the log's total appended bytes exceed this value. */
   readonly logBytesMax: number;
   readonly source: StateChunks;
   /** The next chunk, read ahead to detect the end of the stream. Empty if the source has no data ready yet. */
@@ -63,7 +63,7 @@ interface Transfer {
   unacknowledged: Chunk[];
   /** Position in `unacknowledged` of the next chunk to send. Resetting the position to 0 resends all unacknowledged chunks. */
   sent: number;
-  /** Id of the latest marker that has come back; 0 if none has. */
+  /** Id of the latest loss probe that the follower has responded to; 0 if none. */
   returnedMarker: number;
   lastHeardTick: number;
   lastSentTick: number;
@@ -118,8 +118,8 @@ export class SnapshotSender {
       term,
       isSpared,
       state,
-      // The log after the snapshot stays in memory, and a follower whose disk crawls or hangs still responds. Once that log is larger than
-      // the state, a new snapshot is also the shorter way.
+      // Limit the log's growth. The log after the snapshot stays in memory, and a follower whose disk crawls or hangs still responds. Once
+      // that log is larger than the state, a new snapshot is also cheaper.
       logBytesMax: window.appendedBytes + Math.max(window.bytesMax, state.bytesEstimate),
       source,
       ahead: source.next(this.#options.chunkBytes),

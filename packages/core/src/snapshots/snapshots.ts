@@ -72,10 +72,10 @@ export class Snapshots {
   #aborted = false;
   /** True if the next tick starts a snapshot, however short the log is. */
   #isWanted = false;
-  /** True if the snapshot that is being taken was not due. */
+  /** True if the snapshot that is being taken was requested by takeSoon(), not triggered by the log's size. */
   #isExtra = false;
   takenTotal = 0;
-  /** Whether the data directory holds a state that a snapshot has contradicted. */
+  /** Whether the data directory holds a state that was saved because a received snapshot contradicted it. */
   hasFormerState: boolean;
   /** Snapshot transfer counters for each peer, by member id. */
   readonly #exchanged = new Map<MemberId, ExchangedSnapshots>();
@@ -127,8 +127,8 @@ export class Snapshots {
       this.takenTotal += 1;
       this.#supersede(snapshot);
     };
-    // An extra snapshot replaces a damaged file, and `not-found` means that another program removes files. A member that halted for
-    // either failure could lose the only whole copy, in its memory.
+    // Only log these two failures. A requested snapshot replaces a damaged file, and `not-found` means that another program removes files.
+    // A member that halted for either failure could lose the only intact copy, in its memory.
     const notTaken = (error: DiskError): void =>
       this.#isExtra || error.code === 'not-found'
         ? trace.event('file-check-failed', { reason: error.message })

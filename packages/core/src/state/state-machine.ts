@@ -1,5 +1,5 @@
 /**
- * The replicated state machine of a member: the key-value store and the directory of members, changed by log entries.
+ * The replicated state machine of a member: the key-value store and the member list, changed by log entries.
  *
  * It is deterministic: members that have applied the same entries have the same state. It tracks the last applied entry, and refuses to
  * apply an entry twice or to skip one [B19] [B41] [B58].
@@ -51,7 +51,7 @@ export class StateMachine {
   #config: ConfigState;
   /** Bytes of work that the applied entries have done beyond their own length (packages/store/src/write/cost.ts). The count starts at 0 in a loaded state. */
   workBytes = 0;
-  /** The origin of this member's state. Unlike the rest, it differs between members. */
+  /** The members that this state was copied from (members/origin.ts). This field is not replicated. */
   origin: Origin = OWN_ORIGIN;
 
   constructor(
@@ -93,8 +93,7 @@ export class StateMachine {
   /**
    * Applies a normal (not configuration) entry. `resultsMax` and `mayPostpone` are those of Store.apply().
    *
-   * Returns undefined if the entry is not a store command: a new leader's empty entry, a member's name or address update, a version
-   * upgrade or a date.
+   * Returns undefined if the entry is not a store command (common/log-entries.ts).
    */
   apply(
     { index, term, data }: Entry,

@@ -1,11 +1,11 @@
-/** The serialised form of a state machine: the member directory's length, the directory, then the serialised store. */
+/** The serialised form of a state machine: the member list's length, the list, then the serialised store. */
 import { DIRECTORY_BYTES_MAX } from '@quorate/transport/wire';
 import { Directory } from '../members/directory.js';
 
-/** Size of the little-endian length field that precedes the directory. */
+/** Size of the little-endian length field that precedes the member list. */
 const DIRECTORY_LENGTH_BYTES = 4;
 
-/** Encodes the header that precedes the serialised store. Throws a RangeError for a directory that StateStream would refuse. */
+/** Encodes the header that precedes the serialised store. Throws a RangeError for a member list that StateStream would refuse. */
 export function encodeHead(directory: Uint8Array): Uint8Array {
   if (directory.length > DIRECTORY_BYTES_MAX)
     throw new RangeError(`a directory of ${directory.length} bytes is too long`);
@@ -15,13 +15,13 @@ export function encodeHead(directory: Uint8Array): Uint8Array {
   return head;
 }
 
-/** Splits a serialised state, arriving in chunks of any size, into the member directory and the store's data. */
+/** Splits a serialised state, arriving in chunks of any size, into the member list and the store's data. */
 export class StateStream {
   readonly #store: { push(chunk: Uint8Array, checksum?: number): void };
   #head = new Uint8Array(0);
   #directory: Directory | undefined;
 
-  /** `store` receives the serialised store: the rest of the stream after the member directory (the members' names and addresses). */
+  /** `store` receives the serialised store: the rest of the stream after the member list (the members' names and addresses). */
   constructor(store: { push(chunk: Uint8Array, checksum?: number): void }) {
     this.#store = store;
   }
@@ -45,7 +45,7 @@ export class StateStream {
     if (head.length > end) this.#store.push(head.subarray(end));
   }
 
-  /** Returns the member directory. Call this once the store has received data, or after the whole stream has been pushed. */
+  /** Returns the member list. Call this once the store has received data, or after the whole stream has been pushed. */
   finish(): Directory {
     if (this.#directory === undefined) throw new RangeError('snapshot: the stream ends before its directory');
     return this.#directory;

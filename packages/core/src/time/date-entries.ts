@@ -1,8 +1,9 @@
 /**
- * Gives revisions their dates (RevisionDates in the store): the leader puts a date entry into the log before the first write of each second.
+ * Records the wall-clock time of revisions (RevisionDates in the store): the leader puts a date entry into the log before the first write
+ * of each second.
  *
  * The entry travels in the same batch as the write, so it adds no sync and no message. It comes before the write, so that no write is
- * committed without its date, however the leader ends. An idle cluster writes none.
+ * committed without its time, even if the leader crashes. An idle cluster writes none.
  */
 
 import type { Calendar } from '@quorate/io';
@@ -22,7 +23,7 @@ export interface DateEntriesOwner {
 
 export class DateEntries {
   readonly #owner: DateEntriesOwner;
-  /** The term in which this member last proposed a write, and the date that it has proposed in that term, in seconds. */
+  /** The term in which this member last proposed a write, and the wall-clock time that it has proposed in that term, in seconds. */
   #term = 0;
   #second: number | undefined;
   #isAllowed = false;
@@ -31,7 +32,10 @@ export class DateEntries {
     this.#owner = owner;
   }
 
-  /** Proposes the date unless the log has it. Returns Raft's refusal, if any: the write must then not be proposed. Leader only. */
+  /**
+   * Proposes a date entry for the current second, unless the log has it. Returns Raft's refusal, if any: the write must then not be
+   * proposed. Leader only.
+   */
   propose(): ProposeResult | undefined {
     const { raft, calendar } = this.#owner;
     if (raft.term !== this.#term) this.#review();
@@ -44,20 +48,28 @@ export class DateEntries {
     return undefined;
   }
 
-  /** Compares the dates with this member's clock, because an idle cluster writes no entry that shows a clock's correction. Call it at each tick. */
+  /**
+   * Compares the recorded times with this member's wall clock, because an idle cluster writes no entry that would reveal a corrected clock.
+   * Call it at each tick.
+   */
   checkClock(): void {
     const { raft, calendar } = this.#owner;
     const dateMs = calendar.dateMs() + (raft.role === 'leader' ? 0 : AHEAD_MS_MAX);
     this.#owner.store().dates.clockShows(Math.max(0, Math.floor(dateMs / 1000)));
   }
 
-  /** Call this after proposing a cluster version. Dates begin with the next entry, so that the time before the first write is known. */
+  /**
+   * Call this after proposing a cluster version. The first date entry follows at once, so that the time before the first write is known.
+   */
   versionProposed(): void {
     this.#review();
     this.propose();
   }
 
-  /** A version that is in the log but not yet applied counts too. An earlier leader may have written dates after it, which must go on. */
+  /**
+   * Checks whether the cluster version allows date entries. An unapplied version entry counts too, because an earlier leader may already
+   * have written date entries after it, and they must continue.
+   */
   #review(): void {
     const { raft } = this.#owner;
     const { log } = raft.core;

@@ -61,7 +61,7 @@ export class Lessor {
   #lastTickMs: number;
   /** End of the grace period, during which no granted lease expires. */
   #graceUntilMs = 0;
-  /** Cluster time up to which deadlines get no grace. */
+  /** Leases with a deadline up to this cluster time get no grace period. */
   #gracelessMs = Number.NEGATIVE_INFINITY;
   /** Number of the current batch's entries that are in flight. */
   #underWay = 0;

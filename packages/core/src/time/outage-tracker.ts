@@ -1,19 +1,22 @@
 /**
- * Lets the TTLs of keys run while cluster time stands still (docs/internals/decisions/0009-cluster-time.md).
+ * Measures outages by the wall clock, so that the TTLs of keys keep running while cluster time is stopped
+ * (docs/internals/decisions/0009-cluster-time.md).
  *
- * The epoch is the date less the cluster time. It stays constant while a leader runs, and grows by the length of each outage. A leader
- * records its epoch in a DateMark before it stamps anything that concerns a key with a TTL. Its first mark also reports how much the epoch
- * has grown since the previous leader's mark, and the store takes that time from every such key.
+ * The epoch is the wall-clock time minus the cluster time. It stays constant while a leader runs, and grows by the length of each outage. A
+ * leader records its epoch in a WallClockSync before it stamps anything that concerns a key with a TTL. Its first sync also reports how
+ * much the epoch has grown since the previous leader's sync, and the store subtracts that time from every key's TTL.
  *
- * No single clock is trusted. The leader asks the voters for their dates, and takes two epochs from the responses:
+ * No single clock is trusted. The leader asks the voters for their wall-clock times, and takes two epochs from the responses:
  *
  *     recorded   no clock of some majority is ahead of it
  *     compared   every clock of some majority has reached it
  *
  * Two majorities share a member, so an outage is never reported as longer than that member's own clock has measured it. Constant errors
- * therefore end no key early, and neither does a jump in a minority of the clocks. A leader without a majority of dates reports no outage.
+ * therefore end no key early, and neither does a jump in a minority of the clocks. A leader without a majority of responses reports no
+ * outage.
  *
- * A date that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended, as its uptime proves.
+ * A wall clock that jumps during a term only changes the recorded epoch. The exception is a machine that was suspended, as its uptime
+ * proves.
  */
 
 import type { Calendar, Clock } from '@quorate/io';
@@ -24,9 +27,9 @@ import type { DateMessage } from '@quorate/transport/wire';
 import { TIME_MARK_MS } from '../common/limits.js';
 import type { ClusterTime } from './cluster-time.js';
 
-/** Milliseconds by which the epoch must change before the leader records it again. */
+/** Milliseconds by which the epoch (wall-clock time minus cluster time) must change before the leader records it again. */
 const JUMP_MS = 100;
-/** Allowance for dates and stamps, which are rounded to milliseconds. */
+/** Margin for wall-clock times and timestamps, which are rounded to milliseconds. */
 const ROUNDING_MS = 2;
 /** Allowance for the uptime, which some systems round to seconds. */
 const UPTIME_ROUNDING_MS = 1_000;
@@ -43,13 +46,13 @@ export interface DateMarksOwner {
   propose(date: DateMark): boolean;
 }
 
-/** Bounds on a member's date less this member's monotonic time. */
+/** Bounds on a member's wall-clock time minus this member's monotonic time. */
 interface Offset {
   readonly leastMs: number;
   readonly mostMs: number;
 }
 
-/** This leader's latest mark, and its own clocks less its monotonic time at that moment. */
+/** This leader's latest WallClockSync, with the offsets of its wall clock and uptime from its monotonic clock at that moment. */
 interface Marked {
   readonly term: number;
   readonly epochMs: number;
@@ -60,7 +63,7 @@ interface Marked {
 export class DateMarks {
   readonly #owner: DateMarksOwner;
   readonly #offsets = new Map<MemberId, Offset>();
-  /** Monotonic time of the latest request for dates, which also identifies the responses to that request. */
+  /** Monotonic time of the latest request for the voters' wall-clock times, which also identifies the responses to that request. */
   #askedMs: number | undefined;
   /** The configuration at the time of that request. */
   #asked: ConfigState | undefined;
@@ -71,13 +74,16 @@ export class DateMarks {
     this.#owner = owner;
   }
 
-  /** Drops the dates that other members have reported, because they may be outdated. */
+  /** Drops the wall-clock times that other members have reported, because they may be outdated. */
   forget(): void {
     this.#offsets.clear();
     this.#askedMs = undefined;
   }
 
-  /** Asks the other voters for their dates, unless these voters were asked recently. A candidate asks first, so that the dates precede the votes. */
+  /**
+   * Asks the other voters for their wall-clock times, unless these voters were asked recently. A candidate asks first, so that the
+   * responses arrive before the votes.
+   */
   ask(): void {
     const owner = this.#owner;
     const askedMs = Math.floor(owner.clock.nowMs());
@@ -104,8 +110,8 @@ export class DateMarks {
   }
 
   /**
-   * Proposes a mark if this term has none, or if the epoch has changed. Returns false if a mark is due but was not accepted. Only a leader
-   * that has applied an entry of its own `term` may call this.
+   * Proposes a WallClockSync if this term has none, or if the epoch has changed. Returns false if one is due but was not accepted. Only a
+   * leader that has applied an entry of its own `term` may call this.
    */
   mark(term: number): boolean {
     const { clock, calendar, time } = this.#owner;
@@ -141,7 +147,7 @@ export class DateMarks {
     return true;
   }
 
-  /** Returns an offset that a majority of the voters has reached, and one that a majority has not passed. */
+  /** Returns two clock offsets: a majority of the voters is at or above `leastMs`, and a majority is at or below `mostMs`. */
   #ofMajority(own: Offset): Offset | undefined {
     const { self } = this.#owner;
     const { voters, votersOutgoing } = this.#owner.config();

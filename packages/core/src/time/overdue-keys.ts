@@ -1,8 +1,8 @@
 /**
- * Holds a new leader's reads and writes until it has deleted the keys whose TTL ended while there was no leader. Without the hold, a
- * program that opens a store for a moment would see such keys.
+ * Blocks a new leader's reads and writes until it has deleted the keys whose TTL ended while there was no leader. Otherwise, a program that
+ * opens a store for a moment would see such keys.
  *
- * A leader holds nothing unless its store or its log has a key with a TTL.
+ * A leader blocks nothing unless its store or its log has a key with a TTL.
  */
 import type { Message, Raft } from '@quorate/raft';
 import { putsWithTtl, type Store } from '@quorate/store';
@@ -24,7 +24,9 @@ export class OverdueKeys {
   #isHolding = false;
   /** Index of the entry that reports the outage, or a later one. Undefined until that entry is proposed. */
   #markIndex: number | undefined;
-  /** Cluster time by which keys are overdue. It is fixed, so that keys which keep falling due cannot prolong the hold. */
+  /**
+   * Keys that expired by this cluster time are overdue. It is fixed once, so that keys which expire later cannot block requests for longer.
+   */
   #overdueMs: number | undefined;
   #held: Message[] = [];
 
@@ -63,7 +65,7 @@ export class OverdueKeys {
     return true;
   }
 
-  /** Ends the hold if no overdue key is left. Call this only after this term's DateMark has been proposed. */
+  /** Unblocks requests if no overdue key is left. Call this only after this term's WallClockSync has been proposed. */
   review(): void {
     const { raft } = this.#owner;
     const store = this.#owner.store();

@@ -2,9 +2,9 @@
  * Commit notices: appends without entries, which carry only a newer commit index to a follower.
  *
  * The leader delays a notice briefly, because its next append would carry the commit index anyway. Under load, a follower then handles one
- * message per replication round instead of two (docs/internals/decisions/0012-commit-notices.md). The delay only affects watchers and serializable
- * reads at the follower. Before the leader answers a follower's read index request or forwarded request, it sends that follower's pending
- * notice.
+ * message per replication round instead of two (docs/internals/decisions/0012-commit-notices.md). The delay only affects watchers and
+ * serializable reads at the follower. Before the leader responds to a follower's read index request or forwarded request, it sends that
+ * follower's pending notice.
  *
  *     waiting --(next append or snapshot to that member)--> dropped
  *     waiting --(a response to that member)--> sent

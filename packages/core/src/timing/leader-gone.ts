@@ -15,7 +15,7 @@ export interface SignOwner {
 export function heedSign(parts: SignOwner, peer: MemberId, leaderless: Leaderless, isStopping: boolean): void {
   const { core } = parts.raft;
   const { priority, heartbeatTicks } = core.options;
-  // A member with a low priority lets the others ask first, and a stopping member only votes.
+  // A member with a low priority lets the others campaign first, and a stopping member only votes.
   const delayTicks = priority < PRIORITY_DEFAULT ? heartbeatTicks + 1 : 0;
   if (!suspectLeader(core, peer, isStopping ? Number.POSITIVE_INFINITY : delayTicks)) return;
   parts.seams.trace.event('leader-gone', { leader: peer, term: core.term });

@@ -21,7 +21,7 @@ import type { HeartbeatMessage, MemberId } from '@quorate/raft';
 /** The leader's progress in confirming its heartbeat rounds. */
 export interface HeartbeatRounds {
   readonly confirmed: number;
-  /** Last round that each member has answered. */
+  /** Last round that each member has acknowledged. */
   readonly acknowledged: ReadonlyMap<MemberId, number>;
 }
 

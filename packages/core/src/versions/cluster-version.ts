@@ -21,7 +21,10 @@ import { type Failure, failure } from '../common/failure.js';
 import { encodeRaise, outgrown, versionOf } from '../common/log-entries.js';
 import type { ReplicaOptions } from '../common/options.js';
 
-/** The versions for whose commands clients have a fallback. A member that restarts during an upgrade must not delay these commands. */
+/**
+ * Cluster versions whose commands are refused at once instead of held, because clients have a fallback for them. A member that restarts
+ * during an upgrade must not delay these commands.
+ */
 const WITH_FALLBACK: readonly number[] = [SINCE.slidingWindows, SINCE.sessions, SINCE.boundedIncrements];
 
 export interface ClusterVersionOwner {
@@ -71,7 +74,7 @@ export class ClusterVersion {
     return this.#others().every((member) => (this.#owner.versionOf(member) ?? needed) >= needed);
   }
 
-  /** True if every member whose release counts is connected. */
+  /** True if all members that must support a new cluster version are connected, so that their versions are known. */
   get knowsAllVersions(): boolean {
     return this.#others().every((member) => this.#owner.versionOf(member) !== undefined);
   }
@@ -112,7 +115,7 @@ export class ClusterVersion {
     return Math.min(this.#versionMax, ...versions);
   }
 
-  /** The other members whose releases count. */
+  /** The other members that must support a new cluster version. A new cluster ignores those that have never started. */
   #others(): readonly MemberId[] {
     const owner = this.#owner;
     const others = configMembers(owner.raft.config).filter((member) => member !== this.#self);

@@ -4,7 +4,7 @@
  * Every cluster begins at version 1, and its first leader raises the version a moment after the members report ready. A member that is
  * catching up also learns the version late. A refusal in that moment would fail every script that adds users to a new cluster.
  *
- * Later commands wait behind a held one, so that they keep their order. They pass it only while a member does not answer, because the
+ * Later commands wait behind a held one, so that they keep their order. They overtake it only while a member does not respond, because the
  * version may then never come.
  */
 import type { Failure } from '../common/failure.js';
@@ -13,7 +13,7 @@ import type { CommandWaiter } from '../requests/requests.js';
 export interface EarlyCommandsOwner {
   /** True if the command needs a later cluster version, and no member is known to lack that version. */
   isEarly(data: Uint8Array): boolean;
-  /** True if every member whose release counts is connected. */
+  /** True if all members that must support a new cluster version are connected. */
   knowsAllVersions(): boolean;
   /** Proposes or refuses the command, without holding it again. */
   release(data: Uint8Array, waiter: CommandWaiter): void;
@@ -40,7 +40,7 @@ export class EarlyCommands {
     return this.#held.length;
   }
 
-  /** Holds the command if it is early, or follows an early one. Returns false otherwise. */
+  /** Holds the command if it needs an upcoming cluster version, or follows a held command. Returns false otherwise. */
   hold(data: Uint8Array, waiter: CommandWaiter, nowTick: number): boolean {
     if (!this.#mustWait(data)) return false;
     this.#held.push({ data, waiter, untilTick: nowTick + this.#waitTicks });
