@@ -5,10 +5,10 @@ import type { Entry } from '@quorate/raft';
 import { ArchiveError } from '../common/errors.js';
 import { noteUnchosen, noteUnproven } from '../format/notes.js';
 import type { TimelineRecord } from '../format/records.js';
-import { readTimelines } from '../read/catalog.js';
+import { readTimelines, type Timeline } from '../read/catalog.js';
 import { isUsable } from '../read/fulls.js';
 import { otherTimelines } from '../read/lineage.js';
-import { type OwnHistory, ownerOf, type Tail } from '../read/ownership.js';
+import { type OwnHistory, ownerOf, readTail, type Tail } from '../read/ownership.js';
 import type { LeaderContext } from './context.js';
 import { checkForOlderBackup, destinationWarning } from './destination.js';
 import { savedUpload } from './last-seen.js';
@@ -53,7 +53,20 @@ export async function takeOver(context: LeaderContext): Promise<Outcome> {
   return owner === 'copy' ? { kind: 'shared', record } : { kind: 'accepted', record, tail, isProven: owner === 'own' };
 }
 
-export function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
+/** Whether a clone of this cluster, and not an earlier leader, wrote the newest files that are not this leader's. */
+export async function hasFilesOfClone(context: LeaderContext, { id, runs, fulls }: Timeline): Promise<boolean> {
+  const { archive, attempts, leadership } = context;
+  const isByOtherWriter = ({ writer }: { readonly writer: string }): boolean => !leadership.writers.includes(writer);
+  const [newestRun] = runs.filter(isByOtherWriter).toSorted((one, other) => other.last - one.last);
+  return await attempts.repeated(async (signal) => {
+    const tail = await readTail(archive, newestRun?.lastFile, fulls.filter(isByOtherWriter), signal);
+    const owner = await ownerOf(archive, tail, ownHistory(context), signal);
+    if (owner === 'unproven') await noteUnproven(archive, id, tail.lastIndex, signal);
+    return owner === 'copy';
+  });
+}
+
+function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
   const entryAt = (index: number): Entry | undefined =>
     isInMemory(replica, index) ? replica.raft.core.log.entry(index) : undefined;
   return {
