@@ -24,13 +24,13 @@ import { type BackupKey, parseKeys } from './format/keys.js';
 export interface OpenArchiveOptions {
   /** True to treat a missing directory as an unreadable bucket, and not as an empty one. Its disk may not be mounted. */
   readonly mustExist?: boolean;
-  /** Makes a directory refuse requests if it is unused, or older than the one that last held the backup. */
+  /** For a `file://` URL: makes requests fail if an unused directory, or an older copy, has replaced the backup directory. */
   readonly lastGeneration?: LastGeneration;
   /** The source of Amazon's variables. The default is the process's environment. */
   readonly env?: Environment;
-  /** Makes requests patient, and hears why they wait. Without it, each request is one attempt. */
+  /** Turns on retries, and receives the reason for each delay. Without it, each request is tried once. */
   readonly waiting?: (problem: string) => void;
-  /** Hears of credentials that may not be the intended ones. */
+  /** Receives warnings that the credentials may not be the intended ones. */
   readonly warn?: (warning: string) => void;
 }
 

@@ -21,22 +21,25 @@ export interface Window {
 }
 
 export interface RetentionPlan {
-  /** The fulls to delete, oldest first. */
+  /** The full backups to delete, oldest first. */
   readonly fulls: readonly Full[];
   /** Log files that end at or before this index are deleted. */
   readonly logsThrough: number;
-  /** The moment of the oldest full that stays. */
+  /** The moment of the oldest full backup that stays. */
   readonly earliest: Moment | undefined;
 }
 
 export interface RetentionWindow extends Window {
-  /** The caller's own id. Its unfinished fulls go as soon as a later one is usable. Another writer may still be finishing its full. */
+  /** The caller's writer id. Its unfinished full backups are deleted once a later one is usable. Another writer may still be uploading. */
   readonly writer?: string;
-  /** The most milliseconds that count between two fulls, or after the newest. A clock that jumps ahead costs the window no more than that. */
+  /**
+   * Cap on the milliseconds counted between two full backups, or after the newest. A clock that jumps ahead ages the files by no more than
+   * this.
+   */
   readonly stepMsMax?: number;
 }
 
-/** Returns the newest of the fulls that lie before the window and leave FULLS_MIN of them. */
+/** Returns the oldest full backup to keep: the newest one from before the retention period that leaves at least FULL_BACKUPS_MIN. */
 function baseOf(
   usable: readonly UsableFull[],
   { nowMs, keepMs, stepMsMax = Infinity }: RetentionWindow,
@@ -51,13 +54,16 @@ function baseOf(
   return undefined;
 }
 
-/** Keeps the newest usable full before the window, everything after that full, and always two usable fulls. A suspect full does not count. */
+/**
+ * Keeps the newest usable full backup before the retention period, everything after that full backup, and always two usable full backups. A
+ * suspect full backup does not count.
+ */
 export function planRetention(fulls: readonly Full[], window: RetentionWindow): RetentionPlan {
   const usable = fulls.filter(isUsable);
-  // A copy of the disks may be ahead in its indexes. Its full must not replace a later one of the original.
+  // A cluster on cloned disks may have higher indexes. Its full backup must not cause the deletion of a more recent one of the original.
   const replacesLater = (full: UsableFull): boolean =>
     usable.some(({ index, record }) => index < full.index && record.timeMs > full.record.timeMs);
-  // Every full after a conflict may have the same wrong state, and only an operator can tell.
+  // Every full backup after an unresolved mismatch may have the same wrong state, and only an operator can decide.
   const conflictIndex = fulls.find(isInConflict)?.index ?? Infinity;
   const base = baseOf(
     usable.filter((full) => full.index < conflictIndex && !isSuspect(full) && !replacesLater(full)),
@@ -68,13 +74,13 @@ export function planRetention(fulls: readonly Full[], window: RetentionWindow): 
   const oldest = base ?? usable[0];
   return {
     fulls: fulls.filter((full) => full.index < (base?.index ?? 0) || isAbandoned(full)),
-    // The file that ends at the full stays, because an idle cluster's next leader continues it.
+    // The log file that ends at the oldest kept full backup stays, because an idle cluster's next leader continues from that file.
     logsThrough: Math.max(0, (base?.index ?? 0) - 1),
     earliest: oldest && momentOf(oldest.record),
   };
 }
 
-/** Rejects unless the files that the plan keeps restore the latest moment and their oldest full. It reads that full. */
+/** Rejects unless the files that the plan keeps can restore both the latest moment and the oldest full backup, which is downloaded. */
 export async function proveRetention(
   archive: Archive,
   id: string,
@@ -84,7 +90,7 @@ export async function proveRetention(
 ): Promise<void> {
   if (!plan.fulls.some(isFinished)) return;
   requireKeysOf(plan.fulls);
-  // The whole log is listed, because after a fork the full that stays may belong to the other side.
+  // The whole log is listed to detect a second cluster on this timeline, because the full backup that stays could be that cluster's.
   const timeline = await readAlone(archive, id, signal);
   const fulls = timeline.fulls.filter(({ name }) => !plan.fulls.some((full) => full.name === name));
   const { highestRevision } = timeline;
@@ -93,14 +99,17 @@ export async function proveRetention(
   if (timeline.fulls.some((one) => isInConflict(one) && one.index <= (plan.earliest?.index ?? 0)))
     throw new ArchiveError('ambiguous', 'a full has come into dispute');
   if (oldest.length === 0) throw new ArchiveError('missing', 'the oldest full that was to stay has vanished');
-  // Only the whole log shows that a full may be a copy's, so the plan may not know of it.
+  // The plan may have missed that a clone of the cluster could have written this backup, because only the whole log shows that.
   const full = oldest.find((one) => !isSuspect(one))?.name;
   if (full === undefined) throw new ArchiveError('ambiguous', 'the oldest full that was to stay is in doubt');
   await requireRestorable(archive, remaining, { evidence: 'listed', signal });
   await requireRestorable(archive, remaining, { evidence: 'read', full, isFullAlone: true, checkState, signal });
 }
 
-/** A key file that was replaced by mistake must not cost the files that the key in safe keeping restores. */
+/**
+ * Refuses to delete backups that the keys cannot decrypt. The key file may have been replaced by mistake, and the right key may still
+ * exist.
+ */
 function requireKeysOf(deleted: readonly Full[]): void {
   const unread = deleted.find(({ problem }) => problem?.kind === 'wrong-key')?.problem;
   if (unread !== undefined) throw unread;
@@ -135,7 +144,7 @@ class Deletions {
       await mapInParallel(names.slice(at, at + DELETIONS_MAX), remove, this.#signal);
   }
 
-  /** `done` goes first, so that no reader takes a full that has lost parts. */
+  /** Deletes the manifest first, so that no restore chooses a full backup that has lost parts. */
   async full(full: Full): Promise<void> {
     const names = full.files.map(({ name }) => name);
     await this.files(names.filter((name) => name === doneName(full)));
@@ -163,7 +172,7 @@ export interface RetentionResult {
   readonly refused: BucketError | undefined;
 }
 
-/** Deletes fulls before log files, so that every full that is left can still be continued, wherever the clean-up stops. */
+/** Deletes full backups before log files, so that every full backup that is left still has its log, wherever the clean-up stops. */
 export async function applyRetention(
   archive: Archive,
   timeline: string,
@@ -173,7 +182,7 @@ export async function applyRetention(
   const deletions = new Deletions(archive, signal);
   try {
     for (const full of plan.fulls) {
-      // The listing may have missed `done`, as when it saw a mount point without its disk.
+      // A backup that looks unfinished is checked again: the listing may have missed its manifest, as when the disk was briefly unmounted.
       if (isFinished(full) || !(await archive.bucket.has(doneName(full), signal))) await deletions.full(full);
     }
     if (plan.logsThrough > 0) await deletions.logs(timeline, plan.logsThrough);
@@ -189,19 +198,20 @@ export function withoutTimelines(catalog: Catalog, ids: readonly string[]): Cata
   return { ...catalog, timelines: catalog.timelines.filter(({ id }) => !ids.includes(id)) };
 }
 
-/** Returns the timelines that have a descendant with a full before `startMs`, and no ancestor that stays. Ancestors come first. */
+/** Returns the timelines that have a descendant with a full backup before `startMs`, and no ancestor that stays. Ancestors come first. */
 function replacedBefore(catalog: Catalog, startMs: number): string[] {
   const replaced = new Set(
     catalog.timelines
       .filter(({ earliest }) => earliest !== undefined && earliest.timeMs <= startMs)
       .flatMap((timeline) => ancestorsOf(catalog, timeline)),
   );
-  // A timeline's own cluster may still be alive, and a child that began inside the window finds its earlier moments in its parent.
+  // A timeline's own cluster may still be alive, and a child that began inside the retention period finds its earlier moments in its
+  // parent.
   const isInUse = ({ id, latest, fulls }: Timeline): boolean =>
     [latest, ...fulls.map(({ record }) => record)].some((moment) => moment !== undefined && moment.timeMs > startMs) ||
     catalog.timelines.some(({ record }) => record?.parent?.timeline === id && record.timeMs > startMs);
   for (const timeline of replaced) if (isInUse(timeline)) replaced.delete(timeline);
-  // Without the timeline between them, an ancestor would look unrelated to its descendants.
+  // A timeline goes only with all its ancestors. An ancestor that stayed would otherwise look unrelated to the later timelines.
   return [...replaced]
     .map((timeline) => ({ id: timeline.id, ancestors: ancestorsOf(catalog, timeline) }))
     .filter(({ ancestors }) => ancestors.every((ancestor) => replaced.has(ancestor)))
@@ -210,8 +220,9 @@ function replacedBefore(catalog: Catalog, startMs: number): string[] {
 }
 
 /**
- * Returns the timelines that no moment of the window needs, ancestors first. Rejects unless they are certainly replaced, and the remaining
- * files restore both the start of the window and the latest moment. A longer `keepMs` that a leader has noted in the bucket prevails.
+ * Returns the timelines that no moment of the retention period needs, ancestors first. Rejects unless they are certainly replaced, and the
+ * remaining files restore both the start of the retention period and the latest moment. A longer `keepMs` that a leader has recorded in the
+ * bucket prevails.
  */
 export async function planPrune(
   archive: Archive,
@@ -222,14 +233,14 @@ export async function planPrune(
   const startMs = nowMs - Math.max(keepMs, ...catalog.timelines.map(({ notes }) => longestKeepMs(notes.ends)));
   const ids = replacedBefore(catalog, startMs);
   if (ids.length === 0) return ids;
-  // The deletion would settle an open choice between timelines, so this question is about all of them.
+  // This check uses all timelines, because the deletion could otherwise hide an ambiguity that the operator must resolve.
   for (const { parent, problem } of leftEntries(catalog, chooseTimeline(catalog)))
     if (ids.includes(parent)) throw new ArchiveError('ambiguous', problem, { choices: [parent] });
   requireKeysOf(catalog.timelines.flatMap(({ id, fulls }) => (ids.includes(id) ? fulls : [])));
   const remaining = withoutTimelines(catalog, ids);
   const latest = await requireRestorable(archive, remaining, { evidence: 'read', checkState });
   const { reading } = await restorable(archive, catalog, { evidence: 'listed' });
-  // An earlier timeline may be the only right source of a suspect state, and may hold the only evidence.
+  // If the current backup may hold wrong data, an earlier timeline may have the only correct state, or the only evidence.
   const [doubt] = reading?.caveats ?? [];
   if (doubt !== undefined) throw new ArchiveError('ambiguous', doubt, { choices: ids });
   const fulls = remaining.timelines.flatMap((timeline) => timeline.fulls.filter(isUsable));

@@ -1,4 +1,4 @@
-/** The interface to the place that stores a backup. Names are relative to the prefix, and use `/` on every system. */
+/** The interface to the storage that holds a backup. Names are relative to the prefix, and use `/` on every system. */
 
 export interface ListedFile {
   readonly name: string;
@@ -12,7 +12,7 @@ export const PAGE_FILES_MAX = 1000;
 export interface Bucket {
   /** The bucket's URL, for messages. It contains no secret. */
   readonly url: string;
-  /** Stores a whole file durably, or nothing. A repetition must have the same bytes. */
+  /** Stores a whole file durably, or nothing. A retry must send the same bytes. */
   put(name: string, bytes: Uint8Array, signal?: AbortSignal): Promise<void>;
   /** Returns undefined if the file does not exist. Rejects a file of more than `bytesMax` bytes without reading it. */
   get(name: string, bytesMax: number, signal?: AbortSignal): Promise<Uint8Array | undefined>;
@@ -22,7 +22,7 @@ export interface Bucket {
   list(folder: string, after: string, signal?: AbortSignal): AsyncIterable<readonly ListedFile[]>;
   /** Succeeds also if the file does not exist. */
   delete(name: string, signal?: AbortSignal): Promise<void>;
-  /** See DirectoryBucket. Only a directory has these two, because a mount can put another one at its URL. */
+  /** These two read and raise a counter that distinguishes a backup directory from older copies mounted at its path. S3 has none. */
   generation?(signal?: AbortSignal): Promise<number | undefined>;
   claim?(signal?: AbortSignal): Promise<number | undefined>;
 }

@@ -16,7 +16,7 @@ export type CredentialSource = () => Promise<BucketCredentials>;
 export function checkedCredentials(source: string, id: unknown, secret: unknown, token: unknown): BucketCredentials {
   const word = (what: string, value: unknown): string => {
     if (value === undefined || value === '') throw invalidSetting(`the ${what} for S3 is missing from ${source}`);
-    // A header that cannot be sent would be quoted by the error of Node.js.
+    // Node.js would quote an invalid header in its error, and so leak the secret.
     if (typeof value !== 'string' || !/^[!-~]+$/.test(value))
       throw invalidSetting(`the ${what} in ${source} must be ASCII without spaces`);
     return value;
@@ -34,7 +34,7 @@ function jsonPairs(text: string, source: string): [string, unknown][] {
   }
 }
 
-/** Hears that requests are signed as somebody else than the operator may expect, and why. */
+/** Receives a warning that requests are signed with other credentials than the operator may expect. */
 export type IdentityDoubt = (reason: string, accessKeyId?: string) => void;
 
 interface Section {
@@ -54,8 +54,8 @@ function sectionsIn(text: string): readonly Section[] {
 }
 
 /**
- * Takes the lines outside any section, and those of the profile's first section. Amazon's SDK prefers a later section, but running backups
- * sign with the first, and the later key may have no access to their bucket.
+ * Takes the lines outside any section, and those of the profile's first section. Amazon's SDK prefers a later section, but existing
+ * deployments rely on the first, and the later key may have no access to their bucket.
  */
 function fieldsOf(sections: readonly Section[], profile: string): ReadonlyMap<string, unknown> {
   const first = sections.find(({ name }) => name === profile);
@@ -84,7 +84,7 @@ export function parseCredentials(text: string, source: string, profile: string):
   return checkedCredentials(source, fields.get('accesskeyid'), fields.get('secretaccesskey'), token);
 }
 
-/** Expands a leading `~/`, which no shell does in an env file or a unit. */
+/** Expands a leading `~/`, which no shell does in an env file or a systemd unit. */
 function withHome(file: string, env: Environment): string {
   const home = env['HOME'] || env['USERPROFILE'];
   return home && file.startsWith('~/') ? join(home, file.slice(2)) : file;
@@ -98,7 +98,7 @@ function readConfig(env: Environment): Promise<readonly Section[]> {
   );
 }
 
-/** `isOwn` marks the file of Quorate's own setting. An AWS_PROFILE that was set for other programs must not make that file unusable. */
+/** `isOwn` is true if Quorate's own setting names the file. An AWS_PROFILE meant for other programs must not make that file unusable. */
 function fromFile(given: string, env: Environment, doubt: IdentityDoubt | undefined, isOwn = false): CredentialSource {
   const file = withHome(given, env);
   const wanted = env['AWS_PROFILE'] || 'default';
@@ -132,10 +132,12 @@ function namesSource(env: Environment): boolean {
   return Object.keys(env).some((name) => SOURCE_VARIABLE.test(name) && env[name]);
 }
 
-/** Fills the environment's gaps from an env file. If the environment names credentials, the file's are left out: a key would outrank a role. */
+/**
+ * Adds an env file's variables. If the environment names credentials, the file's are left out, since its access key would override a role.
+ */
 export function withFileVariables(env: Environment, variables: Environment = {}, doubt?: IdentityDoubt): Environment {
   const profile = env['AWS_PROFILE'];
-  // The profile may be meant for other programs, but it may as well be the only identity that can reach the bucket.
+  // AWS_PROFILE wins, with a warning: it may be meant for other programs, but may also be the only identity with access to the bucket.
   if (profile && !namesSource(env) && namesSource(variables))
     doubt?.(
       `the profile [${profile}] takes precedence over the env file's AWS_ credentials; to use those, unset AWS_PROFILE`,
@@ -146,7 +148,7 @@ export function withFileVariables(env: Environment, variables: Environment = {},
   return { ...env, ...Object.fromEntries(Object.entries(variables).filter(([name]) => !isOutranked(name))) };
 }
 
-/** Returns the file of Amazon's tools, which is the last resort. */
+/** Reads ~/.aws/credentials, the last source to try. */
 export function defaultCredentials(env: Environment, doubt?: IdentityDoubt): CredentialSource {
   const file = withHome('~/.aws/credentials', env);
   if (existsSync(file)) return fromFile(file, env, doubt);

@@ -12,7 +12,9 @@ import { sortedNames } from './sorted-names.js';
 const INCOMING = '.incoming';
 /** A directory with one of these folders has held a backup. A copy by `cp *` lacks the first. */
 const SIGNS_OF_USE = [INCOMING, 'timelines'];
-/** An empty file has this name and a number. It tells the directory from its older copies, and from others that have had its path. */
+/**
+ * Name prefix of an empty file that carries a counter. The counter exposes an older copy, or another directory, mounted at the same path.
+ */
 const GENERATION = '.generation-';
 /** A temporary file of this age is left from a crash. */
 const ABANDONED_MS = 86_400_000;
@@ -85,7 +87,7 @@ async function publish(temporary: string, path: string): Promise<boolean> {
   return true;
 }
 
-/** Returns the generation of the directory that last held the backup at this path, 0 if that is unknown, and undefined if none has. */
+/** Returns the last generation number seen in the backup directory: 0 if unknown, and undefined if the path has never held the backup. */
 export type LastGeneration = () => number | undefined;
 
 export class DirectoryBucket implements Bucket {
@@ -94,9 +96,9 @@ export class DirectoryBucket implements Bucket {
   readonly #queue: DiskQueue;
   readonly #lastGeneration: LastGeneration;
   #mustExist: boolean;
-  /** The device and inode of the directory when it was last seen in use, and the generation that was expected then. */
+  /** Caches the last successful #checkRoot(): the directory's device and inode, and the generation number that was expected. */
   #identity: string | undefined;
-  /** The device and inode of the directory whose generation this bucket has raised. */
+  /** The device and inode of the directory in which this object last wrote a `.generation-N` file. */
   #claimed: string | undefined;
   #isSwept = false;
 
@@ -109,12 +111,15 @@ export class DirectoryBucket implements Bucket {
     this.#lastGeneration = lastGeneration;
   }
 
-  /** Returns 0 if the directory has no generation. */
+  /** Returns the N of the directory's file `.generation-N`, or 0 if there is none. */
   generation(signal?: AbortSignal): Promise<number> {
     return this.#run('reading the generation', signal, async () => Math.max(0, ...(await this.#generations())));
   }
 
-  /** Raises the generation, unless this bucket has done that in the same directory. Returns the generation. */
+  /**
+   * Raises the N of the file `.generation-N`, which outdates all copies of the directory, unless this object has done so already. Returns
+   * N.
+   */
   async claim(signal?: AbortSignal): Promise<number> {
     const { identity, numbers } = await this.#run('reading the generation', signal, async () => {
       await this.#checkRoot();
@@ -125,7 +130,7 @@ export class DirectoryBucket implements Bucket {
     const raised = Math.max(found, last) + 1;
     await this.put(GENERATION + raised, new Uint8Array(0), signal);
     this.#claimed = identity;
-    // A lower number that stays does no harm.
+    // Only the highest number counts, so a failed deletion does no harm.
     for (const number of numbers) await this.delete(GENERATION + number, signal).catch(() => {});
     return raised;
   }
@@ -221,8 +226,8 @@ export class DirectoryBucket implements Bucket {
   }
 
   /**
-   * A directory that has vanished is not created again, and an unused or older one in its place is not written to. Its disk is probably not
-   * mounted, and the new files would be hidden once it is.
+   * Throws if the backup directory has vanished, or an unused or older one has replaced it. Its disk is probably not mounted, and new files
+   * would be hidden once it is.
    */
   async #checkRoot(): Promise<void> {
     const root = this.#root;
@@ -236,7 +241,7 @@ export class DirectoryBucket implements Bucket {
     this.#mustExist = true;
     const identity = `${identityOf(found)}:${last}`;
     if (identity === this.#identity) return;
-    // A disk that is mounted again may have another device number.
+    // The content decides, and not the device number, which may change when the same disk is mounted again.
     const isCurrent = last ? Math.max(...(await this.#generations())) >= last : await this.#isUsed();
     if (isCurrent) this.#identity = identity;
     else if (this.#identity !== undefined || last !== undefined) {
@@ -256,7 +261,7 @@ export class DirectoryBucket implements Bucket {
     return numbers.filter((number) => /^\d{1,15}$/.test(number)).map(Number);
   }
 
-  /** The members' user owns the directory, and must not be able to lead root's writes and deletions out of it. */
+  /** Refuses other users' symlinks when running as root. The directory's owner could otherwise redirect root's writes and deletions. */
   async #refuseLinks(file: string): Promise<void> {
     if (process.geteuid?.() !== 0) return;
     for (let folder = dirname(file); folder.length > this.#root.length; folder = dirname(folder)) {
@@ -269,7 +274,7 @@ export class DirectoryBucket implements Bucket {
   async #sweep(): Promise<void> {
     if (this.#isSwept) return;
     this.#isSwept = true;
-    // The directory's owner could turn the folder into a link meanwhile, and sweeps by itself.
+    // Root leaves the clean-up to the directory's owner, who could swap the folder for a symlink meanwhile.
     if (process.geteuid?.() === 0 && (await stat(this.#root)).uid !== 0) return;
     const incoming = join(this.#root, INCOMING);
     for (const name of await readdir(incoming)) {

@@ -16,7 +16,7 @@ export class DiskQueue {
     return queue;
   }
 
-  /** `work` runs one file operation at a time. An abort rejects at once, but running work keeps its place until it ends. */
+  /** `work` runs one file operation at a time. An abort rejects at once, but running work keeps its slot until it ends. */
   run<Result>(work: () => Promise<Result>, signal: AbortSignal | undefined): Promise<Result> {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();

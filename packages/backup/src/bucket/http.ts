@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { Agent, type IncomingHttpHeaders, type IncomingMessage, request } from 'node:http';
 import { Agent as SecureAgent, request as secureRequest } from 'node:https';
 
-/** A request may take this many timeouts in all, so that a trickle of bytes cannot hold it for ever. */
+/** A request's total time limit, as a multiple of its idle timeout, so that a trickle of bytes cannot keep it open for ever. */
 const TIMEOUTS_MAX = 30;
 const ERROR_BYTES_MAX = 64 * 1024;
 /** Connections are dropped before servers drop them. An idle connection does not keep the process alive. */

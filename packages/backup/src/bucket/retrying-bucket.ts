@@ -1,8 +1,8 @@
 /**
- * The one policy of retries and time limits for requests to a bucket. It repeats single requests, so a caller keeps what it has read, and a
- * listing goes on after its last page. Every request is safe to repeat, because a name always has the same bytes.
+ * Adds retries and timeouts to a bucket. It retries single requests, so a caller keeps what it has read, and a listing resumes after its
+ * last page. Every request is idempotent, because a file name always has the same bytes.
  *
- * Only `unavailable` is repeated. Any other error is the bucket's considered response, and goes to the caller at once.
+ * Only `unavailable` is retried. Any other error is permanent, and goes to the caller at once.
  */
 import { backoffMs } from '@quorate/api/common';
 import { BucketError } from '../common/errors.js';
@@ -13,11 +13,11 @@ export interface RetryPolicy {
   readonly retryMsMax: number;
   /** Milliseconds after which a small request counts as failed. After a sixteenth of them, it is sent a second time. */
   readonly timeoutMs: number;
-  /** Milliseconds after which a read, or one page of a listing, is given up. Reads share the connection, so their sizes say little. */
+  /** Timeout in milliseconds of a read, or of one page of a listing. It ignores the size, because parallel reads share the bandwidth. */
   readonly listingMs: number;
-  /** Milliseconds for which one request is repeated. */
+  /** Milliseconds after which the retries of one request end. */
   readonly patienceMs: number;
-  /** Takes the place of `patienceMs` while nothing shows that the settings lead to a bucket. */
+  /** Milliseconds after which retries end if the service has never responded, because its address is then probably wrong. */
   readonly firstContactMs: number;
 }
 
@@ -29,12 +29,12 @@ export const RETRY_POLICY: RetryPolicy = {
   firstContactMs: 1_500,
 };
 
-/** The caller's side of the waiting. A member supplies its own time, so that it can be simulated. */
+/** The clock, timers and callbacks that retries use. A member supplies its own, so that it can be simulated. */
 export interface Waiter {
   nowMs(): number;
   /** Returns a function that cancels the timer. */
   after(forMs: number, fire: () => void): () => void;
-  /** Reports that a request has failed or is overdue, and that the wait for it goes on. `request` only identifies it. */
+  /** Reports that a request has failed or is overdue, and is still being tried. `request` serves only as an id. */
   waits(request: object, problem: string): void;
   /** Reports the end of any request. */
   ended?(request: object): void;
@@ -54,7 +54,7 @@ export function overdue(limitMs: number): string {
   return `the bucket has not responded within ${Math.round(limitMs / 1000)} s`;
 }
 
-/** Waits in real time. `notify` gets at most one problem in NOTICE_MS, because many requests fail together. */
+/** Uses the system's clock and timers. `notify` gets at most one problem per NOTIFY_INTERVAL_MS, because many requests fail together. */
 export function systemWaiter(notify: (problem: string) => void): Waiter {
   let noticedMs = Number.NEGATIVE_INFINITY;
   return {
@@ -73,12 +73,12 @@ export function systemWaiter(notify: (problem: string) => void): Waiter {
 
 type Send<Result> = (signal: AbortSignal) => Promise<Result>;
 
-/** The times of one attempt, in milliseconds from its start. */
+/** The deadlines of one attempt, in milliseconds from its start. */
 interface Times {
   readonly limitMs: number;
-  /** The time at which a second request joins the first. The first stays, because the bucket may merely be slow. */
+  /** Delay before a duplicate (hedged) request is sent. The first one keeps running, because the bucket may merely be slow. */
   readonly secondMs?: number;
-  /** The time at which the waiter hears of the delay. */
+  /** Delay before the request is reported as slow. */
   readonly overdueMs?: number;
 }
 
@@ -112,7 +112,7 @@ export class RetryingBucket implements Bucket {
     let last = after;
     let open: { readonly pages: AsyncIterator<readonly ListedFile[]>; readonly stop: AbortController } | undefined;
     const next: Send<IteratorResult<readonly ListedFile[]>> = (attempt) => {
-      // A listing outlives the attempt at one page, unless that attempt fails.
+      // One iterator serves all pages. It is aborted, and later reopened, only if the attempt to get a page fails.
       const stop = open?.stop ?? new AbortController();
       open ??= { stop, pages: this.#bucket.list(folder, last, stop.signal)[Symbol.asyncIterator]() };
       attempt.addEventListener('abort', () => {
@@ -167,7 +167,7 @@ export class RetryingBucket implements Bucket {
           this.#hasResponded ||= error.isFromService;
           const { patienceMs, firstContactMs } = this.#policy;
           if (waiter.nowMs() - begunMs >= (this.#hasResponded ? patienceMs : firstContactMs)) throw error;
-          // A mistyped address gets its error, and no word of waiting before it.
+          // A mistyped address soon fails with its own error, so its retries are not reported.
           if (this.#hasResponded || firstContactMs >= patienceMs) waiter.waits(request, error.message);
         }
         await this.#until<void>(signal, (resolve) => [waiter.after(pauseAfter(failures, this.#policy), resolve)]);
@@ -206,7 +206,7 @@ export class RetryingBucket implements Bucket {
     }
   }
 
-  /** `begin` returns the functions that cancel its timers. */
+  /** Like `new Promise(begin)`, but rejects on abort. `begin` returns the functions that cancel its timers. */
   async #until<Result>(
     signal: AbortSignal | undefined,
     begin: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => (() => void)[],

@@ -1,6 +1,6 @@
 /**
- * Fetches and renews the temporary credentials of a role: for a web identity token, or from a container's agent. Only an address that a
- * variable spells out is ever asked.
+ * Fetches and renews the temporary credentials of a role: for a web identity token, or from a container's agent. Requests go only to
+ * addresses given in environment variables.
  */
 import { BucketError } from '../common/errors.js';
 import { type BucketCredentials, type CredentialSource, checkedCredentials, parseCredentials } from './credentials.js';
@@ -23,7 +23,7 @@ interface Grant {
 
 type Fetch = (ca: string | undefined) => Promise<Grant>;
 
-/** Returns undefined unless the variables name a role. Nothing is asked before the first use. */
+/** Returns undefined unless the variables name a role. No request is sent before the first use. */
 export function roleCredentials(
   env: Environment,
   ca?: string,
@@ -56,7 +56,7 @@ function webIdentity(env: Environment): Fetch | undefined {
       Version: '2011-06-15',
       RoleArn: role,
       RoleSessionName: env['AWS_ROLE_SESSION_NAME'] || 'quorate',
-      // The platform replaces the token before it expires.
+      // The file is read each time, because the platform replaces the token before it expires.
       WebIdentityToken: (await readSettingFile('web identity token file', file)).trim(),
     });
     const headers = { 'content-type': 'application/x-www-form-urlencoded' };

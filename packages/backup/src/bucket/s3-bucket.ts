@@ -95,7 +95,7 @@ export class S3Bucket implements Bucket {
     const all: ListedFile[] = [];
     for await (const page of this.#pages(folder, '', signal)) all.push(...page.filter(({ name }) => name > after));
     const rest = all.filter(({ name }) => name > last).toSorted((a, b) => (a.name < b.name ? -1 : 1));
-    // A retry would go on behind the names that the caller has missed.
+    // Some names belong before those already yielded. A retry would resume after them, so the whole listing must fail.
     if (all.length - rest.length > count) {
       const problem = 'the service does not list names in order, which showed too late; try again';
       throw new BucketError('unsorted', this.#message(`listing ${folder || 'the prefix'}`, problem));

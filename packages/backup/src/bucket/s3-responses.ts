@@ -47,7 +47,7 @@ const ADVICE: Readonly<Record<string, string>> = {
   SignatureDoesNotMatch: 'check the secret access key and the region',
 };
 
-/** Codes of faults that pass, although their status blames the request. Throttling has many codes, such as KMS.ThrottlingException. */
+/** Codes of transient errors that come with a 4xx status. Throttling has many codes, such as KMS.ThrottlingException. */
 const PASSING =
   /Throttl|^(?:SlowDown|TooManyRequests|RequestLimitExceeded|RequestTimeout|BadDigest|IncompleteBody|OperationAborted)/;
 

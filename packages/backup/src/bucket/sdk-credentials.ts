@@ -16,7 +16,7 @@ const SETTING = 'QUORATE_BACKUP_S3_AWS_SDK (s3.awsSdk)';
 const TIMEOUT_MS = 20_000;
 const REQUEST_LIMITS = { connectionTimeout: 5_000, socketTimeout: 5_000 };
 
-/** Only the error of a service has these fields. */
+/** An error from Amazon's SDK. The fields are set only if a service has responded. */
 interface SdkError extends Error {
   readonly $fault?: string;
   readonly $metadata?: { readonly httpStatusCode?: number };
@@ -34,7 +34,7 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
   // The SDK reads only the process's environment, and would miss the AWS_ variables of a server's env file.
   for (const name of Object.keys(s3.variables ?? {})) if (env[name]) process.env[name] = env[name];
   return renewing(async () => {
-    // Each renewal gets a new chain, because a chain makes later callers wait for its hanging request.
+    // Each renewal gets a new provider chain, because a reused one would make it wait for an earlier request that hangs.
     const chain = defaultProvider({
       ignoreCache: true,
       parentClientConfig: { region, requestHandler: REQUEST_LIMITS },
@@ -47,7 +47,10 @@ export async function sdkCredentials(s3: S3Settings, env: Environment, region: s
   }, Date.now);
 }
 
-/** A service's own message is left out, because it may quote a token. The SDK reports an agent's outage like a missing agent. */
+/**
+ * Throws an SDK error as a BucketError, without the service's message, which may quote a token. An error without a response counts as
+ * transient, because the SDK reports a credential agent's outage like a missing agent.
+ */
 function explain({ name, message, $fault, $metadata }: SdkError): never {
   const isDenied = $fault === 'client' && !/^Throttling|^TooManyRequests|^IDPCommunication/.test(name);
   const problem = `Amazon's SDK gave no credentials: ${$fault === undefined ? message : `${name}, status ${$metadata?.httpStatusCode}`}`;

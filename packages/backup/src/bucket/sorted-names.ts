@@ -1,4 +1,4 @@
-/** Reads a directory in the order of an S3 listing. A week's log has 600,000 names, so they are sorted in slices. */
+/** Reads a directory in the order of an S3 listing. A week's log has 600,000 files, so the sort yields to the event loop. */
 import { opendir, stat } from 'node:fs/promises';
 import { setImmediate } from 'node:timers/promises';
 

@@ -6,7 +6,7 @@ export interface S3Settings {
   /** URL of a service other than Amazon's. */
   readonly endpoint?: string | undefined;
   readonly region?: string | undefined;
-  /** The place of the bucket's name in a request. The default is `host` for Amazon, and `path` for any other endpoint. */
+  /** Whether the bucket's name goes in the URL's host or path. The default is `host` for Amazon, and `path` for any other endpoint. */
   readonly addressing?: 'path' | 'host' | undefined;
   readonly accessKeyId?: string | undefined;
   readonly secretAccessKey?: string | undefined;
@@ -47,7 +47,7 @@ const PREFIX_BYTES_MAX = 900;
 const DEFAULT_REGION = 'us-east-1';
 const URL_FORMS = 's3://bucket/prefix or file:///directory';
 
-/** No message repeats a URL, because a mistaken one may contain a password. */
+/** `problem` must not quote a URL, because a mistaken one may contain a password. */
 export function invalidSetting(problem: string): ArchiveError {
   return new ArchiveError('invalid-setting', problem);
 }

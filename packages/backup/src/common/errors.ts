@@ -1,4 +1,4 @@
-/** The two errors of this package. A BucketError may pass, so callers try again. An ArchiveError stays until somebody acts. */
+/** The two errors of this package. A BucketError may be transient, so callers retry. An ArchiveError lasts until an operator acts. */
 import { describeMoment, type Moment } from './moment.js';
 
 export type BucketErrorKind =
@@ -19,7 +19,7 @@ export type BucketErrorKind =
 export class BucketError extends Error {
   override readonly name = 'BucketError';
   readonly kind: BucketErrorKind;
-  /** True if the service itself has reported a passing fault, which shows that its address is right. */
+  /** True if the service itself has reported a transient error, which shows that its address is right. */
   readonly isFromService: boolean;
 
   constructor(kind: BucketErrorKind, message: string, isFromService = false) {
@@ -43,13 +43,13 @@ export type ArchiveErrorKind =
   | 'wrong-key'
   /** A later release wrote the file. */
   | 'unsupported'
-  /** Two writers have different histories on one timeline. */
+  /** Two clusters have written different entries at the same log index of one timeline. */
   | 'fork'
-  /** Several timelines could be meant. */
+  /** The bucket holds several timelines that could be restored, and the operator must choose. */
   | 'ambiguous'
   /** The prefix holds nothing to restore. */
   | 'empty'
-  /** The backup does not reach the requested time or revision, or lacks the requested timeline, writer or full. */
+  /** The backup does not reach the requested time or revision, or lacks the requested timeline, writer or full backup. */
   | 'out-of-range';
 
 export interface ArchiveErrorDetails {
@@ -58,7 +58,7 @@ export interface ArchiveErrorDetails {
   readonly choices?: readonly string[] | undefined;
 }
 
-/** The content of a bucket, or a setting, is not as it must be. */
+/** A permanent error: a backup file is missing or unusable, the backup cannot serve the request, or a setting is invalid. */
 export class ArchiveError extends Error {
   override readonly name = 'ArchiveError';
   readonly kind: ArchiveErrorKind;
@@ -66,7 +66,7 @@ export class ArchiveError extends Error {
   readonly file: string | undefined;
   /** The latest moment before the fault that can be restored. */
   readonly lastGood: Moment | undefined;
-  /** The writers of a `fork`, the timelines of an `ambiguous` prefix, or the fulls whose state may be `damaged`. */
+  /** The candidates involved: writer ids for `fork`, timeline ids for `ambiguous`, and names of full backups for `damaged`. */
   readonly choices: readonly string[];
   readonly #problem: string;
 
@@ -79,7 +79,7 @@ export class ArchiveError extends Error {
     this.#problem = problem;
   }
 
-  /** Returns the same error with the last good moment, or with the statement that there is none. */
+  /** Returns a copy of the error whose message names the last restorable moment, or says that there is none. */
   after(lastGood: Moment | undefined): ArchiveError {
     const problem = lastGood === undefined ? `${this.#problem}; there is no good moment before it` : this.#problem;
     return new ArchiveError(this.kind, problem, { file: this.file, choices: this.choices, lastGood });
@@ -95,14 +95,14 @@ export function damaged(file: string, problem: string): ArchiveError {
   return fileError('damaged', file, `is damaged: ${problem}`);
 }
 
-/** Returns the fault of one file as a value, and throws any other error again. */
+/** Returns an error that concerns one file, such as damage or denied access, and rethrows any other. */
 export function asProblem(error: unknown): ArchiveError {
   if (error instanceof ArchiveError) return error;
   if (error instanceof BucketError && error.kind === 'denied') return new ArchiveError('denied', error.message);
   throw error;
 }
 
-/** Returns the error of a file that cannot be used. Another attempt would not help, unlike after an error of the bucket. */
+/** Returns an ArchiveError instead of throwing it, because a retry would not help. Other errors, such as the bucket's, are thrown. */
 export async function orFault<Result>(reading: Promise<Result>): Promise<Result | ArchiveError> {
   try {
     return await reading;

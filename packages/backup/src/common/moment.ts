@@ -1,10 +1,10 @@
-/** A point in a cluster's history. Log files carry moments as marks, and each full has one. */
+/** A point in a cluster's history: a log index with its revision and time. Log files and full backups store moments. */
 export interface Moment {
   /** Index of the last entry that had been applied. */
   readonly index: number;
   /** The store's revision after that entry. */
   readonly revision: number;
-  /** Milliseconds since 1970, UTC, on the writer's clock. An integer. */
+  /** Milliseconds since 1970, UTC, on the uploading member's clock. An integer. */
   readonly timeMs: number;
 }
 

@@ -11,7 +11,9 @@ export const BACKUP_INTERVAL_MS: Bounds = { min: 100, default: 1_000, max: 3_600
 export interface BackupOptions {
   /** `s3://bucket/prefix`, or `file:///directory`. Each cluster needs its own prefix. */
   readonly url: string;
-  /** File with the encryption keys, one a line: the first writes, and all read. S3 requires a file, or `none` for no encryption. */
+  /**
+   * File with the encryption keys, one a line: the first encrypts, and any may decrypt. S3 requires a file, or `none` for no encryption.
+   */
   readonly keyFile?: string;
   /** Milliseconds for which every revision stays restorable. Default 7 days. */
   readonly keepMs?: number;
@@ -25,7 +27,7 @@ export interface BackupS3Options {
   /** URL of a service other than Amazon's, such as `https://s3.example.org`. */
   readonly endpoint?: string;
   readonly region?: string;
-  /** The place of the bucket's name in a request. Default: `host` for Amazon, and `path` with an `endpoint`. */
+  /** Whether the bucket's name goes in the URL's host or path. Default: `host` for Amazon, and `path` with an `endpoint`. */
   readonly addressing?: 'path' | 'host';
   /** File with the certificate authorities of the endpoint, in place of the system's. */
   readonly caFile?: string;
@@ -53,11 +55,11 @@ export interface BackupStatus {
   readonly state: 'starting' | 'ok' | 'waiting' | 'failing' | 'refused';
   /** The reason for the states `waiting`, `failing` and `refused`. */
   readonly problem?: string | undefined;
-  /** A finding that does not stop uploads, such as a refused deletion. */
+  /** A problem that does not stop uploads, such as a refused deletion. */
   readonly warning?: string | undefined;
   /** Id of the history that the cluster writes to. Each restore begins a new one. */
   readonly timeline?: string | undefined;
-  /** The random id in the name of the last uploaded file. It tells this cluster's backup from that of a copy of its disks. */
+  /** The random id in the name of the last uploaded file. It distinguishes this cluster's files from those of a cluster on cloned disks. */
   readonly writer?: string | undefined;
   /** Last index of the log that can be restored, or 0. */
   readonly uploadedIndex: number;

@@ -8,7 +8,7 @@ import { etcdDatabaseOf, lossesAtEtcd } from './to-etcd.js';
 
 export interface Converted {
   readonly pieces: AsyncGenerator<Uint8Array>;
-  /** The things that etcd cannot keep, in a sentence each. */
+  /** One warning for each kind of data that etcd cannot represent. */
   readonly losses: readonly string[];
 }
 

@@ -21,13 +21,13 @@ const DATABASE = ['member', 'snap', 'db'];
 
 export interface EtcdBackup {
   readonly header: SnapshotHeader;
-  /** Whether the source had a good SHA-256, or is a data directory. */
+  /** Whether the source is known to be complete: a snapshot with a valid SHA-256, or a data directory. */
   readonly isWhole: boolean;
   /** Yields the backup, once. It ends with a SHA-256 if `isWhole` is true. */
   pieces(): AsyncGenerator<Uint8Array>;
   /** Like pieces(), but yields only the serialised state, for a reader in this process. */
   state(): AsyncGenerator<Uint8Array>;
-  /** The things that the operator should know, in a sentence each. They are known after pieces(). */
+  /** Warnings for the operator. They are complete once pieces() has been read. */
   readonly warnings: () => readonly string[];
   close(): Promise<void>;
 }
@@ -46,12 +46,12 @@ export async function openEtcdBackup(source: string): Promise<EtcdBackup> {
   if (inDirectory !== undefined && !existsSync(log)) {
     throw new EtcdFileError(`its log is not in ${log}, so the database may lack acknowledged writes: ${LOG_ADVICE}`);
   }
-  // A database that is named directly still lacks what its log has.
+  // The path may name the database file inside a data directory. etcd's WAL may be ahead of that file, so it is checked then too.
   const hasLog = path.resolve(file).endsWith(path.join(path.sep, ...DATABASE)) && existsSync(log);
   return await read(await open(file, 'r'), hasLog ? log : undefined);
 }
 
-/** Copies a stream to a file without a name, because a database is read at many positions. */
+/** Copies a stream to an unlinked temporary file, because a database is read at many positions. */
 export async function spoolEtcdBackup(pieces: AsyncIterable<Uint8Array>): Promise<EtcdBackup> {
   const file = path.join(tmpdir(), `quorate-etcd-snapshot-${randomUUID()}`);
   const handle = await open(file, 'wx+', 0o600);

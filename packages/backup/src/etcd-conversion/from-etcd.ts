@@ -18,11 +18,11 @@ import { SnapshotFramer, type SnapshotHeader, SnapshotUnframer } from '@quorate/
 
 /** Number of rows that are read between two pauses. */
 const SLICE_ROWS = 1024;
-/** The key of an alarm is a message that ends with its type, in field 2. */
+/** The protobuf bytes that end the key of a CORRUPT alarm: field 2, the alarm's type, with the value 2. */
 const CORRUPT_FIELD = '\x10\x02';
 
 export class EtcdDatabase {
-  /** The position of the database in etcd's log, with what else the check of that log needs. */
+  /** The database's applied index, and the other facts needed to check that etcd's WAL has no unapplied writes. */
   readonly applied: DatabasePosition;
   /** Number of members in etcd's cluster. */
   readonly members: number;
@@ -62,7 +62,7 @@ export class EtcdDatabase {
     return costs.filter((cost) => Number(cost) > BCRYPT_COSTS.max).length;
   }
 
-  /** Number of keys that lose a lease which etcd does not have. It is known after pieces(). */
+  /** Number of keys whose lease is missing from the database. They are restored without a lease. Known after pieces(). */
   get orphans(): number {
     return this.#history.orphans;
   }
@@ -73,8 +73,8 @@ export class EtcdDatabase {
   }
 
   /**
-   * Reads all but the values, and pauses after each slice. etcd's files name no cluster, so the ids and the key for tokens come from the
-   * file's SHA-256: members that restore the same file agree on them, and those that restore another file do not.
+   * Indexes the keys without their values, and yields after each batch. etcd's files name no cluster, so the ids and the signing key for
+   * auth tokens come from the file's SHA-256: members that restore the same file agree on them, and those that restore another file do not.
    */
   *index(digest: Buffer): Generator<void, SnapshotHeader> {
     const [bolt, history] = [this.#bolt, this.#history];
@@ -118,7 +118,10 @@ export class EtcdDatabase {
     yield* writer.chunks.splice(0);
   }
 
-  /** Takes the header and the leases from a backup without keys. */
+  /**
+   * Copies the header and the leases from the appendix: a Quorate backup without keys, which Quorate appends to the etcd snapshots it
+   * writes.
+   */
   #copy(backup: Iterable<Uint8Array>): SnapshotHeader {
     const copy = (source: Uint8Array, start: number, end: number): void =>
       this.#writer.copy(source.subarray(start, end));

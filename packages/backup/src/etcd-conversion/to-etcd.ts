@@ -17,9 +17,10 @@ const SLICE_LEASES = 4096;
 const NAMES_SHOWN_MAX = 20;
 
 /**
- * Yields the database and its appendix, without the padding and the SHA-256 that end a snapshot. A piece may be empty.
+ * Yields the database and an appendix with Quorate's own metadata, without the padding and the SHA-256 that end a snapshot. A piece may be
+ * empty.
  *
- * The buckets of members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
+ * The bbolt buckets for members are empty, because a restore fills them. The file names no version of etcd, so that 3.4 to 3.7 all take it.
  */
 export function* etcdDatabaseOf(ids: DirectoryIds, state: FrozenState): Generator<Uint8Array, void> {
   const { store } = state;
@@ -51,7 +52,7 @@ function* paused<T>(work: Generator<void, T>): Generator<Uint8Array, T> {
   }
 }
 
-/** The leases in typed arrays, because their objects might not fit the heap. `places` has their indexes in order. */
+/** The leases in typed arrays, because their objects might not fit the heap. `order` has their indexes sorted by id. */
 interface SortedLeases {
   readonly ids: BigInt64Array;
   readonly seconds: Float64Array;
@@ -78,7 +79,7 @@ function* sortLeases(all: FrozenStore['control']['leases']): Generator<void, Sor
   return { ids, seconds, places };
 }
 
-/** The rows have no remaining time, because an etcd without lease checkpoints would renew the lease by that time for ever. */
+/** The rows omit RemainingTTL, because an etcd without lease checkpoints would use it instead of the TTL at every renewal. */
 function* leaseRows({ ids, seconds, places }: SortedLeases): Generator<WrittenRow, void> {
   for (const place of places) {
     const lease = ids[place] as bigint;
@@ -94,7 +95,7 @@ function* leaseRows({ ids, seconds, places }: SortedLeases): Generator<WrittenRo
   }
 }
 
-/** Says, in a sentence each, what an etcd loses when it restores this state. */
+/** Returns one warning for each kind of data that etcd loses when it restores this state. */
 export function lossesAtEtcd({ control }: FrozenStore): readonly string[] {
   let [ofKeys, ofUsers] = [0, 0];
   for (const { ttlMs, user } of control.leases) {

@@ -41,7 +41,7 @@ import {
 
 export interface ArchiveOptions {
   readonly bucket: Bucket;
-  /** The first key writes, and all read. With no keys, files are not encrypted. */
+  /** The first key encrypts, and any may decrypt. With no keys, files are not encrypted. */
   readonly keys: readonly BackupKey[];
   /** The source of ids and salts. Only a simulation may replace it. */
   readonly randomBytes?: (count: number) => Uint8Array;
@@ -54,13 +54,13 @@ export interface LogFile extends LogRef, LogContent, LogLink {}
 export interface ListedLog extends LogRef, ListedFile {}
 
 export interface StoredFullRecord extends FullRecord {
-  /** Id of the key that encrypts `done`, if any. */
+  /** Id of the key that encrypts the manifest, if any. */
   readonly keyId: string | undefined;
 }
 
 export class Archive {
   readonly bucket: Bucket;
-  /** Id of the key that writes, if any. */
+  /** Id of the key that encrypts new files, if any. */
   readonly keyId: string | undefined;
   readonly #sealer: Sealer;
   readonly #options: ArchiveOptions;
@@ -73,17 +73,17 @@ export class Archive {
     this.#sealer = { keys: options.keys, work, randomBytes: options.randomBytes ?? randomBytes };
   }
 
-  /** Returns the same archive with requests that are repeated. */
+  /** Returns a copy of this archive that retries failed requests. */
   retrying(policy: RetryPolicy, waiter: Waiter): Archive {
     return new Archive({ ...this.#options, bucket: new RetryingBucket(this.bucket, policy, waiter) });
   }
 
-  /** Returns the same archive for the files from before encryption was turned on. Anybody who can write to the bucket may have made them. */
+  /** Returns a copy that reads files from before encryption was turned on. Anybody who can write to the bucket may have forged those. */
   withoutKeys(): Archive {
     return new Archive({ ...this.#options, keys: [] });
   }
 
-  /** Draws an id for a timeline or a writer. */
+  /** Generates a random timeline id or writer id. */
   newId(): string {
     return Buffer.from(this.#sealer.randomBytes(ID_BYTES)).toString('hex');
   }
@@ -95,13 +95,13 @@ export class Archive {
     return seal(this.#sealer, logName(ref), await encodeLog(this.#sealer.work, ref, log));
   }
 
-  /** Do not change `bytes` before the promise settles. */
+  /** Compresses and encrypts one part of a full backup. Do not change `bytes` before the promise settles. */
   sealPart(full: FullRef, part: number, bytes: Uint8Array): Promise<SealedFile> {
     assert(bytes.length <= PART_BYTES_MAX, 'a part of a full is too large');
     return seal(this.#sealer, partName(full, part), bytes);
   }
 
-  /** Put the result only after every part is stored. */
+  /** Encodes the manifest, which marks a full backup as complete. Upload it only after every part is stored. */
   sealDone(record: FullRecord): Promise<SealedFile> {
     const name = doneName({ timeline: record.timeline.id, writer: record.writer, index: record.index });
     return seal(this.#sealer, name, encodeDone(name, record));
@@ -109,7 +109,7 @@ export class Archive {
 
   /**
    * Every write goes through here. A put may be stored although its response is lost, and a bucket that locks its files then refuses the
-   * repetition as an overwrite. Services have different codes for that, so any refusal counts as a success if the same bytes are there.
+   * retry as an overwrite. Services have different codes for that, so any refusal counts as a success if the same bytes are there.
    */
   async put({ name, bytes }: Pick<SealedFile, 'name' | 'bytes'>, signal?: AbortSignal): Promise<void> {
     try {
@@ -135,7 +135,7 @@ export class Archive {
     return bytes && decodeTimeline(name, bytes);
   }
 
-  /** Records a rehearsal, and removes the other records as far as the bucket allows. A later one comes from a wrong clock. */
+  /** Records a successful `backup verify`, and tries to delete all other such records. One with a later time comes from a wrong clock. */
   async writeRehearsal(timeline: string, rehearsal: Rehearsal, signal?: AbortSignal): Promise<void> {
     const name = rehearsalName(timeline, rehearsal.timeMs);
     await this.put(await seal(this.#sealer, name, Buffer.from(JSON.stringify(momentOf(rehearsal)))), signal);
@@ -147,7 +147,7 @@ export class Archive {
     }
   }
 
-  /** Returns the latest rehearsal, or undefined if there is none that the keys can read. */
+  /** Returns the record of the last successful `backup verify`, or undefined if it is missing or unreadable. */
   async readRehearsal(timeline: string, signal?: AbortSignal): Promise<Rehearsal | undefined> {
     const name = (await this.#rehearsals(timeline, signal)).at(-1);
     if (name === undefined) return undefined;

@@ -1,4 +1,4 @@
-/** The envelope of log files, parts and `done`: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
+/** The container format of backup files: compression, and either encryption or a checksum (docs/internals/backup-format.md). */
 import { createHash } from 'node:crypto';
 import { damaged, fileError } from '../common/errors.js';
 import { type ArchiveWork, TAG_BYTES } from '../common/work.js';
@@ -23,13 +23,13 @@ const ENCRYPTED = 2;
 export const ENVELOPE_BYTES: number = HEADER_BYTES + TAG_BYTES;
 
 export interface Sealer {
-  /** The first key writes. Without keys, nothing is encrypted. */
+  /** The first key encrypts new files. Without keys, nothing is encrypted. */
   readonly keys: readonly BackupKey[];
   readonly work: ArchiveWork;
   readonly randomBytes: (count: number) => Uint8Array;
 }
 
-/** A file that is ready for the bucket. Keep it until the put has succeeded, because a repetition must have the same bytes. */
+/** A file that is ready for the bucket. Keep it until the put has succeeded, because a retry must send the same bytes. */
 export interface SealedFile {
   readonly name: string;
   readonly bytes: Uint8Array;
@@ -45,7 +45,9 @@ export interface OpenedFile {
   readonly keyId: string | undefined;
 }
 
-/** Tells a renamed file from a damaged one. The tag or the checksum covers the whole name. */
+/**
+ * A short hash of the file's name, which distinguishes a renamed file from a damaged one. The GCM tag or checksum covers the whole name.
+ */
 function nameDigest(name: string): Buffer {
   return createHash('sha256')
     .update(name)
@@ -61,6 +63,7 @@ function authenticated(header: Buffer, name: string): Buffer {
   return Buffer.concat([header, Buffer.from(name)]);
 }
 
+/** Compresses a file's content, and encrypts it or adds a checksum. */
 export async function seal(sealer: Sealer, name: string, content: Uint8Array): Promise<SealedFile> {
   const { work, keys } = sealer;
   const [key] = keys;
@@ -108,7 +111,7 @@ function keyFor(keys: readonly BackupKey[], name: string, header: Buffer): Backu
     if (header.subarray(KEY_ID_AT, SALT_AT).some(Boolean))
       throw damaged(name, 'it names a key, but claims to be plain');
     if (keys.length === 0) return undefined;
-    // Anybody who can write to the bucket can make such a file.
+    // An unencrypted file is refused, because anybody who can write to the bucket could have forged it.
     throw fileError('plain', name, 'is not encrypted, although a key is set');
   }
   const id = header.toString('hex', KEY_ID_AT, SALT_AT);

@@ -31,7 +31,7 @@ export class BackupKey {
 
 const ALLOWED = `a key is ${KEY_BYTES} random bytes in hexadecimal or base64, as \`openssl rand -hex ${KEY_BYTES}\` prints them`;
 
-/** Parses one key a line, and skips empty lines and comments. The first key writes, and all read. `source` names the text in errors. */
+/** Parses one key a line, and skips empty lines and comments. The first key encrypts. `source` names the text in errors. */
 export function parseKeys(text: string, source: string): BackupKey[] {
   const keys = text.split('\n').flatMap((untrimmed, at) => {
     const line = untrimmed.replace(/#.*/, '').trim();

@@ -1,4 +1,4 @@
-/** The content of a log file: committed entries, and marks that date them (docs/internals/backup-format.md). */
+/** The content of a log file: committed entries, and time marks that say when they were applied (docs/internals/backup-format.md). */
 import { assert } from '@quorate/common/assert';
 import { ByteReader } from '@quorate/common/byte-reader';
 import { varintBytes, writeVarint } from '@quorate/common/integers';
@@ -7,7 +7,7 @@ import { type Moment, TIME_MS_MAX } from '../common/moment.js';
 import { type ArchiveWork, SLICE_BYTES } from '../common/work.js';
 import { type LogRef, logName, parseLogName } from './names.js';
 
-/** The limit of a log file's content. Writers aim far lower, but one entry can be large. */
+/** The limit of a log file's content. Files are usually far smaller, but one entry can be large. */
 export const LOG_BYTES_MAX: number = 256 * 1024 * 1024;
 export const LOG_ENTRIES_MAX: number = 1024 * 1024;
 
@@ -22,7 +22,7 @@ export interface LogEntry {
   readonly data: Uint8Array;
 }
 
-/** Identifies a log file and its content. A SealedFile is one. */
+/** Identifies a log file and its content. A SealedFile fits this type. */
 export interface LogLink {
   readonly name: string;
   readonly sha256: string;
@@ -30,11 +30,11 @@ export interface LogLink {
 
 export interface LogContent {
   readonly clusterVersion: number;
-  /** The file that this one continues or overlaps. Undefined if the writer knows none, as after a gap. */
+  /** The file that this one continues or overlaps. Undefined if the uploader knows none, as after a gap. */
   readonly previous: LogLink | undefined;
   /** At least one entry, with consecutive indexes. */
   readonly entries: readonly LogEntry[];
-  /** Moments at entries of this file, with rising indexes and no falling time. The last mark is at the last entry. */
+  /** The revision and time at some of the entries, always including the last. Indexes rise, and times never fall. */
   readonly marks: readonly Moment[];
 }
 

@@ -19,6 +19,7 @@ const FULL = /^([0-9a-f]{16})\/full\/(\d{16})-([0-9a-f]{16})\/(\d{6}|done|doubt|
 
 export interface LogRef {
   readonly timeline: string;
+  /** The random id that the uploading leader chose for its term. */
   readonly writer: string;
   /** Indexes of the file's first and last entry. */
   readonly first: number;
@@ -28,7 +29,7 @@ export interface LogRef {
 export interface FullRef {
   readonly timeline: string;
   readonly writer: string;
-  /** Index of the last entry that the full includes. */
+  /** Index of the last entry that the full backup includes. */
   readonly index: number;
 }
 
@@ -68,7 +69,7 @@ export function fullsFolder(timeline: string): string {
   return `${checked(timeline)}/full/`;
 }
 
-/** The name of a full, which is the folder of its files. */
+/** The name of a full backup, which is the folder of its files. */
 export function fullName({ timeline, writer, index }: FullRef): string {
   return `${fullsFolder(timeline)}${padded(index)}-${checked(writer)}`;
 }
@@ -82,7 +83,10 @@ export function doneName(full: FullRef): string {
   return `${fullName(full)}/done`;
 }
 
-/** `doubt`: sound members have contradicted the full's member. `dispute`: two states differ, and nothing says which is right. */
+/**
+ * Why a full backup's state may be wrong. `doubt`: the member that uploaded it differed from the majority in a consistency check.
+ * `dispute`: two states differ, and it is unknown which is right.
+ */
 export type Suspicion = 'doubt' | 'dispute';
 
 export function suspicionName(full: FullRef, suspicion: Suspicion): string {
@@ -112,7 +116,7 @@ export function parseLogName(name: string): LogRef | undefined {
   return ref.first >= 1 && ref.first <= ref.last && ref.last < Number.MAX_SAFE_INTEGER ? ref : undefined;
 }
 
-/** Parses the name of any file of a full. */
+/** Parses the name of any file of a full backup. */
 export function parseFullName(name: string): FullRef | undefined {
   const [, timeline, index, writer] = FULL.exec(name) ?? [];
   if (timeline === undefined || writer === undefined) return undefined;

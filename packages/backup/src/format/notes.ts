@@ -1,6 +1,6 @@
 /**
- * Notes about a timeline that its log cannot hold. The name says everything, so one listing reads them all, without a key. A forged note
- * can stop a restore or a deletion, but cannot cause one.
+ * Notes are marker files in the bucket that record facts about a timeline, such as where its log ends. The file name holds all the data, so
+ * one listing reads every note, without a key. A forged note can stop a restore or a deletion, but cannot cause one.
  */
 import type { Archive } from './archive.js';
 import { type FullRef, type Suspicion, suspicionName } from './names.js';
@@ -12,29 +12,32 @@ const RESTORED = /\/restored-(\d{1,16})-(\d{1,16})(?:-(\d{1,16}))?$/;
 const UNPROVEN = /\/unproven-(\d{1,16})$/;
 const BAD = /\/bad-((?:full|log)_[\w-]+)$/;
 const CLOCK = /\/clock-(\d{1,16})-(\d{1,16})$/;
-/** Some services take an empty file for a folder. */
+/** A line break, because some services take an empty file for a folder. */
 const CONTENT = Uint8Array.of(10);
 
-/** States that the timeline has reached `index`. */
+/** A marker file which records that the log was uploaded up to `index`, so that a restore notices if the last files are lost. */
 export interface EndNote {
   readonly index: number;
-  /** Milliseconds for which the writer keeps every moment restorable. */
+  /** The cluster's retention period in milliseconds. */
   readonly keepMs: number;
   readonly writer: string;
 }
 
-/** States that a leader's clock showed `fromMs` when the log was already dated `untilMs`. Dates never go back, so those between are wrong. */
+/**
+ * A marker file which records that a leader's clock showed `fromMs` when the log already had the later timestamp `untilMs`. Timestamps
+ * never decrease, so those in that range are wrong.
+ */
 export interface ClockNote {
   readonly fromMs: number;
   readonly untilMs: number;
 }
 
-/** A clock that showed a date before the timeline's start was itself wrong, and says nothing about the log's dates. */
+/** False if the reporting clock showed a time before the timeline began. That clock was then wrong, rather than the log's timestamps. */
 export function isEvidence({ fromMs }: ClockNote, timelineStartMs: number): boolean {
   return fromMs >= timelineStartMs;
 }
 
-/** States that `index` was restored as the latest moment, while the timeline ended at `lastIndex`. */
+/** A marker file which records that a restore of the latest state reached `index`, while the timeline ended at `lastIndex`. */
 export interface RestoreNote {
   readonly index: number;
   readonly lastIndex: number;
@@ -42,25 +45,33 @@ export interface RestoreNote {
   readonly clusterId: number;
 }
 
-/** The `clusterId` of a note of release 0.7.0, which names no cluster. */
+/** Stands in for the cluster id in a RestoreNote written by release 0.7.0, which recorded none. */
 export const ANY_CLUSTER = 0;
 
 export interface Notes {
-  /** In the order of their indexes. */
+  /** The recorded ends of the log, sorted by index. */
   readonly ends: readonly EndNote[];
-  /** Children that began because their cluster had found entries here that it lacked. No operator has chosen them. Such a child lists itself too. */
+  /**
+   * Ids of child timelines that branched automatically, and not by an operator's restore, because their cluster found entries here that it
+   * lacked. Such a child also lists its own id.
+   */
   readonly unchosen: readonly string[];
-  /** For each proposed child, this timeline's last index in the bucket at that time. */
+  /** Maps the id of each child timeline to this timeline's last uploaded index when the child was proposed. */
   readonly branches: ReadonlyMap<string, number>;
   readonly restores: readonly RestoreNote[];
   readonly clocks: readonly ClockNote[];
-  /** Names of the log files and fulls that a rehearsal has found damaged. */
+  /** Names of the log files and full backups that `backup verify` has found damaged. */
   readonly bad: readonly string[];
-  /** The last index up to which a leader could not show that the files are its cluster's own, or 0. */
+  /**
+   * Files up to this index may come from a clone of the cluster, because a leader could not match them with its own log. 0 if there are
+   * none.
+   */
   readonly unprovenIndex: number;
 }
 
-/** The folder sorts before the log, so that a tool which copies a live bucket in order has no note that is newer than its log. */
+/**
+ * The folder sorts before `log/`, so a tool that copies a live bucket in name order never copies a note without the log files it refers to.
+ */
 function notesFolder(timeline: string): string {
   return `${timeline}/_notes/`;
 }
@@ -136,7 +147,7 @@ export function noteRestored(archive: Archive, id: string, note: RestoreNote, si
   return putNote(archive, `${notesFolder(id)}restored-${note.index}-${note.lastIndex}-${note.clusterId}`, signal);
 }
 
-/** States that the full's state may be wrong. The note lies among the full's files, and is deleted with them. */
+/** Flags a full backup whose state may be wrong. The marker file lies in that backup's folder, and is deleted with it. */
 export function noteSuspicion(
   archive: Archive,
   full: FullRef,
@@ -146,7 +157,7 @@ export function noteSuspicion(
   return putNote(archive, suspicionName(full, suspicion), signal);
 }
 
-/** `file` is the name of a log file, a full, or a file of a full. */
+/** Returns the name of the marker file that flags `file` as damaged. `file` is a log file, a full backup, or a file of a full backup. */
 function badName(file: string): string {
   const [timeline = '', folder, name] = file.split('/');
   return `${notesFolder(timeline)}bad-${folder}_${name}`;

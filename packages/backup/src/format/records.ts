@@ -1,8 +1,9 @@
 /**
- * The records in JSON: a timeline's, a rehearsal's, and the `done` of a full (docs/internals/backup-format.md).
+ * The backup's JSON files: a timeline's record, the result of `backup verify`, and a full backup's manifest
+ * (docs/internals/backup-format.md).
  *
- * A timeline's record is not encrypted, because it is written once and must outlive every key. It contains no secret, and each `done`
- * repeats it under the key of its day. Readers prefer that copy.
+ * A timeline's record is not encrypted, because it is written once and must outlive every key. It contains no secret. Each manifest holds a
+ * copy, encrypted with the key then in use, and readers prefer that copy.
  */
 import { createHash } from 'node:crypto';
 import { damaged, fileError } from '../common/errors.js';
@@ -11,12 +12,12 @@ import { FORMAT, unsupported } from './envelope.js';
 import { isId, timelineName } from './names.js';
 
 export const PART_BYTES_MAX: number = 16 * 1024 * 1024;
-/** The limit for the record of a timeline or a rehearsal. */
+/** Maximum size of a timeline's record, and of the record of a `backup verify`. */
 export const RECORD_BYTES_MAX = 4096;
-/** Enough for the parts of a terabyte. */
+/** Enough to list the parts of a full backup of one terabyte. */
 export const DONE_BYTES_MAX: number = 8 * 1024 * 1024;
 
-/** The place at which a timeline left its parent. */
+/** The point at which a timeline branched from its parent. */
 export interface Branch {
   readonly timeline: string;
   /** The parent's last entry that the child's state includes. */
@@ -34,14 +35,14 @@ export interface TimelineRecord {
   readonly revision: number;
 }
 
-/** Describes one part's content. A SealedFile is one. */
+/** The hash and size of one part of a full backup. A SealedFile fits this type. */
 export interface PartRecord {
   readonly sha256: string;
   readonly contentBytes: number;
 }
 
 export interface LeadershipRecord {
-  /** The writer of the leader's log files. A second full at one index has another. */
+  /** The writer id in the names of the leader's log files. The full backup's own id differs if it is the second one at its index. */
   readonly writer: string;
   /** The timeline's last index in the bucket when the leader began. */
   readonly foundIndex: number;
@@ -53,14 +54,14 @@ export interface FullRecord extends Moment {
   /** Term of the entry at `index`. */
   readonly term: number;
   readonly clusterVersion: number;
-  /** The writer's hash of the state, which a rehearsal compares with its own. This package does not interpret it. */
+  /** SHA-256 of the serialised state. `backup verify` compares it with the state that replaying the log gives. */
   readonly stateHash: string;
   readonly parts: readonly PartRecord[];
-  /** Release 0.6.0 writes none. */
+  /** The leader that uploaded this full backup. Absent in files of release 0.6.0. */
   readonly leadership?: LeadershipRecord;
 }
 
-/** A successful rehearsal of a restore. `timeMs` is the time of the rehearsal, and the other fields are the state that it reached. */
+/** The record of a successful `backup verify`. `timeMs` is when it ran, and the other fields are the state that it reached. */
 export type Rehearsal = Moment;
 
 /** Reads the fields of one JSON object, and names the file in its errors. */

@@ -1,4 +1,4 @@
-/** Lists everything below a prefix. A damaged file or a wrong key does not end the listing: the catalog records it as a problem. */
+/** Lists everything below the backup's URL. A damaged file or a wrong key does not end the listing: the catalog records it as a problem. */
 import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { type Moment, momentOf } from '../common/moment.js';
 import { mapInParallel } from '../common/prefetch.js';
@@ -13,29 +13,32 @@ import { gapsIn, type IndexRange, type LogRun, listRuns } from './runs.js';
 
 export interface Timeline {
   readonly id: string;
-  /** Undefined if neither the timeline's own record nor a full is readable. */
+  /** Undefined if neither the timeline's own record nor a full backup is readable. */
   readonly record: TimelineRecord | undefined;
   readonly children: readonly string[];
   readonly fulls: readonly Full[];
+  /** The log files, summarised as gapless sequences by one leader. */
   readonly runs: readonly LogRun[];
-  /** Entries after the oldest full that no log file has. */
+  /** Entries after the oldest full backup that no log file has. */
   readonly gaps: readonly IndexRange[];
+  /** The indexes from which two clusters have written different entries. */
   readonly forks: readonly Fork[];
-  /** The highest index of a log file or a finished full, or 0. */
+  /** The highest index of a log file or a finished full backup, or 0. */
   readonly lastIndex: number;
-  /** The highest revision that a readable record, full or last log file states. */
+  /** The highest revision that a readable record, full backup or last log file states. */
   readonly highestRevision: number;
-  /** Stored bytes of fulls and log files. */
+  /** Stored bytes of full backups and log files. */
   readonly bytes: number;
-  /** The moment of the oldest usable full. */
+  /** The moment of the oldest usable full backup. */
   readonly earliest: Moment | undefined;
-  /** The moment up to which the log continues the newest usable full. Undefined also if the last file is unreadable. */
+  /** The latest restorable moment: the end of the gapless log after the newest usable full backup. Undefined if its file is unreadable. */
   readonly latest: Moment | undefined;
   readonly rehearsal: Rehearsal | undefined;
-  /** A warning if the bucket refuses to hand out the rehearsal, which no restore needs. */
+  /** A warning if the bucket denies access to the record of the last `backup verify`. No restore needs that record. */
   readonly unreadRehearsal?: string | undefined;
+  /** The facts that marker files record, such as the end of the log. */
   readonly notes: Notes;
-  /** Faults in the files that the listing has read. It reads no part, and few log files. */
+  /** Errors in the files that were read for the catalog: records, manifests and a few log files. */
   readonly problems: readonly ArchiveError[];
 }
 
@@ -43,17 +46,19 @@ export interface Catalog {
   readonly url: string;
   /** The timelines, oldest first. */
   readonly timelines: readonly Timeline[];
-  /** The highest revision of any timeline. The cluster may have been further when it stopped, so raise a revision far above this. */
+  /** The highest revision of any timeline. The cluster may have been further when it stopped, so a restore must continue far above this. */
   readonly highestRevision: number;
 }
 
-/** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full is not listed. */
+/** Limits a catalog to what a restore of the latest moment needs: the log before each timeline's newest full backup is not listed. */
 export interface Recent {
   /** Id of the only timeline to list. The default is all. */
   readonly timeline?: string;
-  /** An earlier result of listFulls() under the same keys. */
+  /** An earlier result of listFullBackups() with the same encryption keys, which saves reading the manifests again. */
   readonly fulls?: readonly Full[];
-  /** Fulls after this date do not shorten the listing, because nobody has looked for forks before them yet. */
+  /**
+   * Wall-clock time of the previous listing. The log is listed from the last full backup before this time, so that no file goes unchecked.
+   */
   readonly sinceMs?: number;
 }
 
@@ -104,7 +109,8 @@ async function listTimeline(
   const note = (error: unknown): undefined => void problems.push(asProblem(error));
   const own = await archive.readTimeline(id, signal).catch(note);
   if (own === undefined && problems.length === 0) problems.push(fileError('missing', timelineName(id), 'is missing'));
-  // The rehearsal and the notes are read before the listings, so that they never know more than those.
+  // These records name indexes that the log has reached. They are read before the log is listed, or a new upload would look like a lost
+  // file.
   let unreadRehearsal: string | undefined;
   const rehearsal = await archive.readRehearsal(id, signal).catch((error: unknown): undefined => {
     unreadRehearsal = `the record of \`quorate backup verify\` cannot be read: ${asProblem(error).message}`;

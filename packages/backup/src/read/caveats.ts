@@ -1,4 +1,6 @@
-/** Finds the reasons why sound files may hold a state that the cluster never had: members that differed, or a copy of the disks. */
+/**
+ * Warns when intact files may hold a state that the cluster never had, because members diverged or a cluster on cloned disks wrote them.
+ */
 import type { Catalog, Timeline } from './catalog.js';
 import { conflictWarning, type Full, isContradicted, isInConflict, isSuspect, isUsable } from './fulls.js';
 import { inheritedConflicts, originsOf } from './lineage.js';
@@ -11,14 +13,19 @@ function suspicionOf(full: Full): string {
     : `${name} is in doubt, because another leader wrote the log before it: its own leader was killed just then, was rolled back to release 0.6.0, or ran on a copy of the cluster's disks`;
 }
 
-/** Either the full or the log around it may be the copy's, and nothing has compared the two. So the warning concerns every moment of its timeline. */
+/**
+ * Warns if a clone of the cluster may have written a full backup, or the log around it. The two were never compared, so every restore from
+ * the timeline gets the warning.
+ */
 function* copyWarning({ fulls }: Timeline, start: Full): Generator<string> {
   const full = fulls.findLast(({ mayBeOfCopy }) => mayBeOfCopy === true);
   if (full !== undefined && full !== start)
     yield `${suspicionOf(full)}; if the disks were copied, this state may be that of the other copy`;
 }
 
-/** A leader compares the bucket with its own log when it takes over, and notes if it cannot. At release 0.6.0, only a gap shows that. */
+/**
+ * Warns if a leader could not confirm that its own cluster wrote the earlier files. A marker file shows that, or a gap in release 0.6.0.
+ */
 function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Generator<string> {
   const gap = gaps.find(({ first, last }) => {
     const before = runs.find((run) => run.last === first - 1) ?? fulls.findLast((full) => full.index < first);
@@ -30,14 +37,17 @@ function* uncomparedOf({ gaps, runs, fulls, notes }: Timeline, start: Full): Gen
   yield `the leader that continued after entry ${index} could not compare the earlier files with its own log: if the cluster's disks were copied or rolled back before then, this state may be that of the other copy. It may also be that of a damaged member, if one was repaired while the bucket was out of reach`;
 }
 
-/** `start` is the full that the restore begins with, and `newest` the last one before its target. */
+/**
+ * Yields the reasons why restored data may be wrong. The restore begins with the full backup `start`; `newest` is the last before its
+ * target.
+ */
 export function* caveatsOf(
   catalog: Catalog,
   timeline: Timeline,
   start: Full,
   newest: Full | undefined,
 ): Generator<string> {
-  // Earlier fulls may have the same wrong state.
+  // A state mismatch at any full backup causes a warning, because earlier backups may have the same wrong state.
   const conflicting = [...inheritedConflicts(catalog, timeline.record), ...timeline.fulls.filter(isInConflict)];
   const conflict = conflictWarning(conflicting, 'the restored data');
   if (conflict !== undefined) yield conflict;
@@ -49,7 +59,7 @@ export function* caveatsOf(
   yield* copyWarning(timeline, start);
   yield* uncomparedOf(timeline, start);
   for (const { timeline: earlier, index } of originsOf(catalog, timeline.record)) {
-    // A child of the same cluster took its state from the disks, not from the bucket.
+    // A child timeline with its parent's cluster id took its state from the members' disks, so the parent's files cannot have affected it.
     if (earlier.record?.clusterId === timeline.record?.clusterId) continue;
     const usable = earlier.fulls.filter(isUsable);
     const origin = index === Infinity ? usable[0] : usable.findLast((full) => full.index <= index);

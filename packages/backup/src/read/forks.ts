@@ -1,6 +1,6 @@
 /**
- * Finds and resolves forks. The files of two writers overlap after a change of leader, and then have equal entries. If the entries differ,
- * two clusters have written to one timeline, for example from cloned volumes.
+ * Finds and resolves forks. The log files of two writers (leaders) may overlap after a change of leader, and then have equal entries. If
+ * the entries differ, two clusters have written to one timeline, for example from cloned volumes.
  */
 import { ArchiveError, asProblem } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
@@ -12,7 +12,7 @@ export interface Fork {
   /** The first entry that differs. */
   readonly index: number;
   readonly writers: readonly [string, string];
-  /** Each writer's file with that entry. */
+  /** The names of the two log files that disagree about that entry. */
   readonly files: readonly [string, string];
 }
 
@@ -26,7 +26,7 @@ export function forkError({ index, writers, files }: Fork): ArchiveError {
   return new ArchiveError('fork', problem, { file: files[1], choices: writers });
 }
 
-/** Also reads a file from before encryption was turned on. Such a file is never restored with a key, but it can show a fork. */
+/** Reads a log file to compare it with another. Unlike a restore, this also accepts a file from before encryption was turned on. */
 export async function readToCompare(
   archive: Archive,
   log: LogRef,
@@ -37,7 +37,7 @@ export async function readToCompare(
   return isPlain ? await archive.withoutKeys().readLog(log, signal).catch(asProblem) : file;
 }
 
-/** Yields the files of a run that have entries in `range`. */
+/** Yields the log files of the run's writer that have entries in `range`. */
 async function* filesOf(
   archive: Archive,
   run: LogRun,
@@ -61,7 +61,9 @@ function differenceOf(one: LogFile, other: LogFile): Fork | undefined {
   return undefined;
 }
 
-/** Compares an overlap up to its first difference. That is cheap: a harmless overlap is short, and a fork differs early. */
+/**
+ * Returns the first difference between two writers' overlapping logs. That is cheap: a harmless overlap is short, and a fork differs early.
+ */
 async function compare(
   archive: Archive,
   earlier: LogRun,
@@ -115,17 +117,17 @@ async function ifKeysRead(
   }
 }
 
-/** One history through a timeline's forks. */
+/** The history that a restore follows when two clusters have written different entries to one timeline. */
 export interface Side {
   /** Returns the last index at which the writer's files belong to this history. */
   readonly limitOf: (writer: string) => number;
-  /** The first fork that the choice of writers leaves open. */
+  /** The first fork at which the operator has not chosen a side. */
   readonly fork: Fork | undefined;
 }
 
 /**
- * Follows the `chosen` writers. Their opponents count only up to the fork. A writer that began after the fork counts only if its first
- * file continues a file that counts.
+ * Resolves forks in favour of the `chosen` writer ids. The other side's files are used only up to the fork. A writer that began after the
+ * fork is used only if its first file links to a file that is used.
  */
 export async function chooseSide(
   archive: Archive,
@@ -140,7 +142,7 @@ export async function chooseSide(
     const [loser, otherLoser] = writers.filter((writer) => !chosen.includes(writer));
     if (loser !== undefined && otherLoser === undefined) limit(loser, index - 1);
   }
-  // The files of a cluster with other keys cannot be compared, so their forks are not known.
+  // Files encrypted with an unknown key cannot be compared, so their overlap with a chosen writer is treated as a fork.
   for (const run of runs) {
     const rival = runs.find(
       ({ writer, first, last }) => chosen.includes(writer) && first <= run.last && last >= run.first,
@@ -150,7 +152,7 @@ export async function chooseSide(
       limit(run.writer, Math.max(run.first, rival.first) - 1);
   }
   const common = Math.min(...limits.values());
-  // A writer without log files has only a full, and nothing shows the side of that full.
+  // A writer with a full backup but no log files could be on either side, so it is trusted only up to the first fork.
   const limitOf = (writer: string): number => limits.get(writer) ?? common;
   for (const { writer, first, firstFile } of runs) {
     if (limits.has(writer)) continue;
@@ -158,7 +160,7 @@ export async function chooseSide(
     if (!counts) {
       const file = await ifKeysRead(archive, firstFile, signal);
       const previous = parseLogName(file?.previous?.name ?? '');
-      // A writer with other keys stays, so that only a reading which gets as far as its files fails.
+      // A writer whose files cannot be decrypted is kept, so that a restore fails only if it gets as far as those files.
       counts = file === undefined || (previous !== undefined && previous.last <= limitOf(previous.writer));
     }
     limit(writer, counts ? Infinity : common);

@@ -1,4 +1,4 @@
-/** Lists the fulls of a timeline, and checks that each is whole. */
+/** Lists the full backups of a timeline, and checks that each is complete. */
 import type { ListedFile } from '../bucket/bucket.js';
 import { type ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { mapInParallel } from '../common/prefetch.js';
@@ -13,17 +13,20 @@ import {
   suspicionName,
 } from '../format/names.js';
 
-/** A full with neither `record` nor `problem` lacks `done`: its upload is in progress, or was given up. */
+/** A full backup in the bucket. With neither `record` nor `problem`, it lacks its manifest: the upload is in progress, or was abandoned. */
 export interface Full extends FullRef {
   readonly name: string;
   readonly files: readonly ListedFile[];
   /** Stored bytes of all files. */
   readonly bytes: number;
-  /** The content of `done`, if that is readable and every part exists. */
+  /** The content of the manifest, if that is readable and every part exists. */
   readonly record?: StoredFullRecord;
-  /** The reason why a full that has `done` cannot be used. */
+  /** The reason why a full backup that has a manifest cannot be used. */
   readonly problem?: ArchiveError;
-  /** See ownership.ts. Only the catalog sets this field, because it needs the log. */
+  /**
+   * True if a cluster on cloned disks may have written this backup (ownership.ts). Only the catalog sets the field, because that needs the
+   * log.
+   */
   readonly mayBeOfCopy?: boolean;
 }
 
@@ -40,22 +43,27 @@ export function isFinished(full: Full): boolean {
   return full.record !== undefined || full.problem !== undefined;
 }
 
-/** True if the files are sound, but the state in them may be wrong. */
+/** True if the files are intact, but the state in them may be wrong. */
 export function isSuspect(full: Full): boolean {
   return full.mayBeOfCopy === true || isContradicted(full);
 }
 
-/** True if a check has found the full's member to differ. */
+/** True if a consistency check found that the member which uploaded this backup differs from the majority. */
 export function isContradicted(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'doubt'));
 }
 
-/** True if the full's state differs from another, and nothing has said which is right. The cluster's later states may then be wrong as well. */
+/**
+ * True if the backup's state differs from another member's or from a replay, and either may be right. Later states may then be wrong too.
+ */
 export function isInConflict(full: Full): boolean {
   return full.files.some(({ name }) => name === suspicionName(full, 'dispute'));
 }
 
-/** No later check ends a conflict: equal members may share the wrong state, or have been equal only before it arose. */
+/**
+ * Warns of unresolved mismatches. A later consistency check clears none: equal members may share the wrong state, or have been equal only
+ * before it arose.
+ */
 export function conflictWarning(conflicting: readonly Full[], data: string): string | undefined {
   if (conflicting.length === 0) return undefined;
   const names = conflicting.map(({ name }) => name).join(' and ');
@@ -78,12 +86,12 @@ async function examined(
       : { ...full, problem: fileError('missing', missing, 'is missing') };
   } catch (error) {
     const problem = asProblem(error);
-    // Retention has removed `done` since the listing.
+    // Retention has removed the manifest since the listing.
     return problem.kind === 'missing' ? full : { ...full, problem };
   }
 }
 
-/** Returns the fulls in the order of their indexes. `earlier` is an earlier result under the same keys, and saves reading `done` again. */
+/** Returns the full backups, sorted by index. `earlier` is a previous result with the same keys, and saves reading the manifests again. */
 export async function listFulls(
   archive: Archive,
   timeline: string,
@@ -108,7 +116,7 @@ export async function listFulls(
     (full, each) => examined(archive, full, known.get(full.name), each),
     signal,
   );
-  // An idle cluster replaces a full with one at the same index.
+  // The time breaks ties, because an idle cluster may take two full backups at the same index.
   return listed.toSorted(
     (one, other) => one.index - other.index || (one.record?.timeMs ?? 0) - (other.record?.timeMs ?? 0),
   );

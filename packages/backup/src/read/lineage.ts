@@ -1,4 +1,6 @@
-/** The family of timelines in a prefix: which belong together, and which one is current. */
+/**
+ * The ancestry of a backup's timelines: which are related, and which one is current. Each restore starts a child of the timeline it read.
+ */
 import { ArchiveError, fileError } from '../common/errors.js';
 import { describeMoment, describeTime } from '../common/moment.js';
 import { doneName, fullsFolder } from '../format/names.js';
@@ -8,9 +10,9 @@ import type { Catalog, Timeline } from './catalog.js';
 import { type Full, isContradicted, isFinished, isInConflict } from './fulls.js';
 
 export interface OtherTimelines {
-  /** Timelines that share no ancestor with the own one. Another cluster uses the prefix. */
+  /** Timelines that share no ancestor with this cluster's. Another cluster uses the prefix. */
   readonly unrelated: readonly string[];
-  /** Timelines that have branched from the own one. */
+  /** Timelines that have branched from this cluster's. */
   readonly children: readonly string[];
 }
 
@@ -19,7 +21,7 @@ type Link = Pick<TimelineRecord, 'id'> & { readonly parent?: { readonly timeline
 /** Compares the timelines of a prefix with a cluster's own, which need not be among `records` yet. */
 export function otherTimelines(records: readonly Link[], own: Link): OtherTimelines {
   const parents = new Map([...records, own].map(({ id, parent }) => [id, parent?.timeline]));
-  // A pruned parent still joins its children, because it is the root of each.
+  // A deleted parent still counts as the root, so its children stay related.
   const rootOf = (id: string): string | undefined => {
     const seen = new Set([id]);
     for (const one of seen) seen.add(parents.get(one) ?? one);
@@ -45,7 +47,7 @@ function ancestorsOfRecord(catalog: Catalog, record: TimelineRecord | undefined)
   return parent === undefined ? [] : [parent, ...ancestorsOf(catalog, parent)];
 }
 
-/** Returns the earlier timelines from which the timeline's first state descends, each with the last index that it may have given. */
+/** Returns a timeline's ancestors, each with the last of its log indexes that the timeline's initial state may include. */
 export function originsOf(
   catalog: Catalog,
   record: TimelineRecord | undefined,
@@ -53,15 +55,15 @@ export function originsOf(
   const line = ancestorsOfRecord(catalog, record);
   const records = [record, ...line.map((one) => one.record)];
   return line.map((timeline, at) => {
-    // A branch at 0 means that the state comes from a still earlier timeline, at an unknown entry.
+    // A branch index of 0 means that the state was restored from a still earlier timeline, at an unknown entry.
     const isUnknown = records.slice(0, at).some((one) => one?.parent?.index === 0);
     return { timeline, index: isUnknown ? Infinity : (records[at]?.parent?.index ?? 0) };
   });
 }
 
 /**
- * Returns the suspect fulls of the timeline's origins. No record says from which full a restore began, and an operator may choose any. A
- * conflict after the branch counts too, because the wrong state may be older than the full that has shown it.
+ * Returns the ancestors' full backups from which this timeline may have inherited a wrong state. Any may have been the restore's start,
+ * since that is not recorded. A mismatch after the branch counts too, because the wrong state may be older than the backup that showed it.
  */
 export function inheritedConflicts(catalog: Catalog, record: TimelineRecord | undefined): Full[] {
   return originsOf(catalog, record).flatMap(({ timeline, index }) =>
@@ -69,12 +71,12 @@ export function inheritedConflicts(catalog: Catalog, record: TimelineRecord | un
   );
 }
 
-/** False for a timeline whose cluster stopped before it had uploaded a full or a log file. */
+/** False for a timeline whose cluster stopped before it had uploaded a full backup or a log file. */
 export function hasData({ fulls, runs }: Timeline): boolean {
   return runs.length > 0 || fulls.some(isFinished);
 }
 
-/** Explains why a timeline has no usable full. */
+/** Explains why a timeline has no usable full backup. */
 export function noFullError({ id, fulls, record }: Timeline): ArchiveError {
   const newest = fulls.at(-1);
   const problem = fulls.findLast(isFinished)?.problem;
@@ -96,7 +98,7 @@ function ambiguous(problem: string, timelines: readonly Timeline[]): ArchiveErro
   return new ArchiveError('ambiguous', `${problem}; choose a timeline: ${list.join('; ')}`, { choices });
 }
 
-/** A timeline without data is passed over, unless it shows that somebody went back to an earlier moment or began anew. */
+/** Throws if a newer timeline without data does not continue the end of `current`: somebody restored an earlier moment, or began anew. */
 function checkWithoutData(catalog: Catalog, current: Timeline): void {
   for (const timeline of catalog.timelines) {
     const { record } = timeline;
@@ -111,7 +113,10 @@ function checkWithoutData(catalog: Catalog, current: Timeline): void {
   }
 }
 
-/** Throws unless the child has replaced its parent. Otherwise two clusters may have run at once, with the same times and revisions. */
+/**
+ * Throws unless the parent timeline ended when the child began. Otherwise two clusters may have run at once, with the same times and
+ * revisions.
+ */
 export function requireSuccession(parent: Timeline, child: Timeline, choices: readonly Timeline[]): void {
   if (parent.lastIndex > (child.record?.parent?.lastIndex ?? Infinity))
     throw ambiguous(`timeline ${parent.id} has grown since ${child.id} branched from it`, choices);
@@ -121,28 +126,33 @@ export function requireSuccession(parent: Timeline, child: Timeline, choices: re
   }
 }
 
-/** Returns the index that the parent has reached by its child's record. The index of an unchosen child may be one of its own entries. */
+/**
+ * Returns the parent timeline's last index according to the child's record, or 0. If the child began on cloned disks, its branch index does
+ * not count, because that may be an entry that only the child has.
+ */
 export function reachedByRecord(parent: Timeline, { id, record }: Timeline): number {
   if (record?.parent?.timeline !== parent.id) return 0;
   const { index, lastIndex } = record.parent;
   return lastIndex > index || !parent.notes.unchosen.includes(id) ? lastIndex : 0;
 }
 
-/** Throws if an ancestor has later writes than a time that falls to the timeline. Both clusters ran then, or a clock was wrong. */
+/**
+ * Throws if an ancestor timeline has writes after `timeMs`, which makes that time ambiguous. Both clusters ran then, or a clock was wrong.
+ */
 export function requireSoleClaim(catalog: Catalog, timeline: Timeline, timeMs: number): void {
   const rival = ancestorsOf(catalog, timeline).find(({ latest }) => latest !== undefined && latest.timeMs > timeMs);
   if (rival !== undefined) throw ambiguous(`two timelines have a state for ${describeTime(timeMs)}`, [rival, timeline]);
 }
 
-/** Returns a sentence about the newest restore in the cluster's past that has missed writes. */
+/** Returns a warning about the newest restore in the timeline's ancestry after which the old cluster kept writing. */
 export function missedWrites(catalog: Catalog, record: TimelineRecord): string | undefined {
   const records = [record, ...ancestorsOfRecord(catalog, record).map((one) => one.record)];
   return records.map((one) => missedOfParent(catalog, one)).find((missed) => missed !== undefined);
 }
 
 /**
- * Returns a sentence if the cluster was restored from its parent's latest moment, and the parent's log has grown since. Indexes decide,
- * because names give them without a key, and because a change of users takes no revision.
+ * Returns a warning if the cluster was restored from its parent's latest moment, and the parent's log has grown since. It compares indexes
+ * and not revisions, because file names give them without a key, and because a change of users takes no revision.
  */
 function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): string | undefined {
   const branch = record?.parent;
@@ -159,8 +169,8 @@ function missedOfParent(catalog: Catalog, record: TimelineRecord | undefined): s
 }
 
 /**
- * Returns a sentence for each timeline of the line that has left entries of its own cluster behind. Release 0.6.0 writes no note when a
- * copy of the disks does that, and such a child looks like a forced new cluster, which an operator has chosen.
+ * Yields a warning for the timeline, and each ancestor, that lacks entries which its cluster wrote to the parent timeline. A start from an
+ * old copy of the disks causes that. Release 0.6.0 did not record such a start, so it looks like a deliberate `--force-new-cluster`.
  */
 export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ parent: string; problem: string }> {
   const line = [timeline, ...ancestorsOf(catalog, timeline)];
@@ -176,7 +186,10 @@ export function* leftEntries(catalog: Catalog, timeline: Timeline): Generator<{ 
   }
 }
 
-/** Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that nobody chose to drop. */
+/**
+ * Returns the one timeline without children. Throws if there are none or several, or if an ancestor has entries that no restore dropped on
+ * purpose.
+ */
 export function chooseTimeline(catalog: Catalog): Timeline {
   const newest = catalog.timelines.at(-1);
   if (newest === undefined) throw new ArchiveError('empty', `${catalog.url} holds no backup`);

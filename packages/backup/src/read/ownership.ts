@@ -1,9 +1,9 @@
 /**
- * Decides whether a file belongs to this cluster's history. Uploads, restores and undo all ask here.
+ * Decides whether a file belongs to this cluster's history. Uploads, restores and undo all use this module.
  *
- * The question arises because a cluster on cloned or rolled-back disks, a *copy*, has the original's cluster id and timeline. It also holds
- * the same elections, so equal indexes and terms prove nothing. Two things do differ between copies: the random writer id of each
- * leadership, and the dates of writes.
+ * The question arises because a cluster on cloned or rolled-back disks, a *clone*, has the original's cluster id and timeline. It also
+ * holds the same elections, so equal indexes and terms prove nothing. Two things do differ between clones: the random writer id of each
+ * leadership, and the timestamps of writes.
  */
 import { ArchiveError, asProblem } from '../common/errors.js';
 import type { Archive, LogFile } from '../format/archive.js';
@@ -18,14 +18,14 @@ const FILES_COMPARED_MAX = 100;
 /** Number of entries at the end of each file that are compared. */
 const ENTRIES_COMPARED_MAX = 1_000;
 
-/** `unproven`: nothing contradicts this cluster's history, but a copy could have written the same. */
+/** The author of a timeline's files: this cluster, or a cluster on a `copy` of its disks. `unproven` means that either is possible. */
 export type TimelineOwner = 'own' | 'copy' | 'unproven';
 
 /** An index that a leader has reported as uploaded. */
 export interface Upload {
   readonly timeline: string;
   readonly index: number;
-  /** Without a writer, any file counts. */
+  /** The writer id in the uploaded file's name. If undefined, any writer's file matches. */
   readonly writer?: string | undefined;
 }
 
@@ -34,10 +34,10 @@ export interface OwnHistory {
   appliedIndex(): number;
   termAt(index: number): number | undefined;
   dataAt(index: number): Uint8Array | undefined;
-  /** The date in milliseconds, if the entry dates the writes that follow it. */
+  /** The entry's wall-clock time in milliseconds, if it is a timestamp entry. */
   dateAt(index: number): number | undefined;
   nowMs(): number;
-  /** The previous leader's writer, if this process has heard it. */
+  /** The previous leader's writer id, if this process has received it in a progress message. */
   readonly heardWriter?: string | undefined;
   /** The last upload that the member has saved in its data directory. */
   readonly saved?: Upload | undefined;
@@ -49,7 +49,7 @@ export interface Tail {
   /** The content of `log`, or the reason why it cannot be read. */
   readonly file: LogFile | ArchiveError | undefined;
   readonly fulls: readonly Full[];
-  /** The highest index of `log` or a finished full, or 0. */
+  /** The highest index of `log` or a finished full backup, or 0. */
   readonly lastIndex: number;
 }
 
@@ -60,7 +60,7 @@ interface Listing {
   readonly notes: Notes;
 }
 
-// ---- a leader, which has a log to compare ----------------------------------------------------------------------
+// ---- checks by a leader, which compares the files with its own log ----------------------------------------------
 
 export async function readTail(
   archive: Archive,
@@ -84,7 +84,7 @@ export async function ownerOf(
   const logIndex = log?.last ?? 0;
   const logOwner = await ownerOfLog(archive, tail, own, signal);
   if (logOwner === 'copy') return 'copy';
-  // The cluster's own log says nothing about another writer's later full, which a copy may have uploaded after a gap.
+  // A matching log does not vouch for another writer's later full backup, which a clone of the cluster may have uploaded after a gap.
   const writer = lastIndex > logIndex ? fulls.findLast(isFinished)?.writer : log?.writer;
   const isProven = logOwner === 'own' && writer === log?.writer;
   const full = fulls.findLast(isUsable)?.record;
@@ -93,7 +93,10 @@ export async function ownerOf(
   return writer === own.heardWriter || isSaved({ writer, last: lastIndex }, own) ? 'own' : 'unproven';
 }
 
-/** Compares the log files with the member's log from the last one backwards, until one has a dated write or is a saved upload. */
+/**
+ * Compares the log files with the member's log, newest first. A matching timestamp entry, or an upload that the member has recorded, proves
+ * that this cluster wrote them.
+ */
 async function ownerOfLog(
   archive: Archive,
   { log, file: last }: Tail,
@@ -112,7 +115,10 @@ async function ownerOfLog(
   return 'unproven';
 }
 
-/** The writer alone is not enough: disks may be cloned while that writer leads, and its later files are then not the clone's. */
+/**
+ * Whether the member has recorded this upload. The writer id is not enough: if disks are cloned while that writer leads, its later files
+ * are not the clone's.
+ */
 function isSaved({ writer, last }: Pick<LogRef, 'writer' | 'last'>, { saved }: OwnHistory): boolean {
   return writer === saved?.writer && last <= saved.index;
 }
@@ -127,15 +133,15 @@ function fullContradicts(full: FullRecord, own: OwnHistory): boolean {
   if ((own.termAt(full.index) ?? full.term) !== full.term) return true;
   for (let index = full.index; own.dataAt(index) !== undefined; index -= 1) {
     const dateMs = own.dateAt(index);
-    // A full cannot hold a write that was made after it. A date in the future shows only that a clock was wrong.
+    // A full backup cannot hold a write that was made after it. A timestamp in the future shows only that a clock was wrong.
     if (dateMs !== undefined) return dateMs > full.timeMs && dateMs <= own.nowMs();
   }
   return false;
 }
 
 /**
- * Whether a copy writes to the timeline too, or has done so. Earlier leaders have uploaded only entries before `firstIndex`, so every file
- * from there on must have one of this leadership's `writers`.
+ * Whether a clone of the cluster writes to the timeline too, or has done so. Earlier leaders have uploaded only entries before
+ * `firstIndex`, so every file from there on must have one of this leadership's `writers`.
  */
 export function isSharedWithCopy(
   { fulls, runs, forks, notes }: Listing,
@@ -145,7 +151,7 @@ export function isSharedWithCopy(
   return forks.length > 0 || files.some(({ writer, index }) => index >= firstIndex && !writers.includes(writer));
 }
 
-// ---- a reader, which has only the bucket -----------------------------------------------------------------------
+// ---- checks by a restore, which has only the bucket -------------------------------------------------------------
 
 /** Whether the bucket has the file behind a reported upload. If not, the leader writes elsewhere, or the bucket is an older one. */
 export async function holdsUpload(archive: Archive, upload: Upload, signal?: AbortSignal): Promise<boolean> {
@@ -156,42 +162,44 @@ export async function holdsUpload(archive: Archive, upload: Upload, signal?: Abo
   return fulls.some((full) => full.index >= index && counts(full));
 }
 
-/** Whether a later leader has noted that it could not prove the full to be its cluster's own. */
+/** Whether a later leader has recorded that it could not rule out a clone of the cluster as the author of this full backup. */
 export function isUnproven({ index }: Pick<Full, 'index'>, { unprovenIndex }: Notes): boolean {
   return unprovenIndex > 0 && index <= unprovenIndex;
 }
 
 /**
- * Whether a full may come from a copy. Overlapping logs can be compared (forks.ts), but a copy may leave no log:
+ * Whether a full backup may come from a cluster on cloned disks. Overlapping logs can be compared (forks.ts), but a clone may leave no log:
  *
- * 1. A copy finds the timeline at index 10, uploads a full at 20, and is stopped.
+ * 1. A clone finds the timeline at index 10, uploads a full backup at 20, and is stopped.
  * 2. The original uploads its own entries 11 to 30.
- * 3. A restore would replay the original's entries from 21 on over the copy's state.
+ * 3. A restore would replay the original's entries from 21 on over the clone's state.
  *
- * The sign is that another leader went on from where the full's leader had found the timeline, or had left its log.
+ * The evidence is that another leader continued from the last index that the backup's uploader had seen or written (10 here).
  */
 export function mayBeOfCopy(full: Full, runs: readonly LogRun[], fulls: readonly Full[]): boolean {
   const { index } = full;
   const known = knownTo(full, runs);
   const others = fulls.filter((other) => isUsable(other) && leaderOf(other) !== leaderOf(full));
-  // After a later release's full, one of release 0.6.0 comes from a rollback or from an old image of the disks.
+  // Release 0.6.0 wrote this backup. If it follows one of a later release, it comes from a downgrade or from an old image of the disks.
   if (known === undefined)
     return others.some((other) => other.index <= index && other.record?.leadership !== undefined);
   if (known >= index) return false;
-  // The other leader may have left only a full too: one between `known` and this full, or a later one that it began from before this full.
+  // The other leader may also have left only a full backup: between `known` and this one, or later but without having seen this one.
   const isRival = (other: Full): boolean =>
     other.index > known && (other.index <= index || (knownTo(other, runs) ?? index) < index);
   return runs.some(({ first, last }) => first <= index && last > known) || others.some(isRival);
 }
 
-/** The last index that the full's leader had found or uploaded. Release 0.6.0 does not say what it found. */
+/**
+ * Returns the last log index that the backup's uploader had found in the bucket or uploaded. Release 0.6.0 does not record what it found.
+ */
 function knownTo(full: Full, runs: readonly LogRun[]): number | undefined {
   const own = runs.filter(({ writer, first }) => writer === leaderOf(full) && first <= full.index);
   const indexes = [...own.map(({ last }) => last), full.record?.leadership?.foundIndex ?? []].flat();
   return indexes.length === 0 ? undefined : Math.max(...indexes);
 }
 
-/** The writer of the log files of the full's leader. */
+/** Returns the writer id in the log files of the leader that uploaded this full backup. */
 export function leaderOf({ writer, record }: Full): string {
   return record?.leadership?.writer ?? writer;
 }

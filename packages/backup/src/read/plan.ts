@@ -1,4 +1,4 @@
-/** Chooses the timeline, the full and the log files that lead to a time, a revision or the latest moment. */
+/** Chooses the timeline, the full backup and the log files that lead to a time, a revision or the latest moment. */
 import { ArchiveError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
 import type { Archive } from '../format/archive.js';
@@ -22,16 +22,16 @@ import { gapsIn } from './runs.js';
 
 export type Target =
   | { readonly kind: 'latest' }
-  /** The last mark at or before this time. */
+  /** The last recorded moment at or before this time. */
   | { readonly kind: 'time'; readonly timeMs: number }
   | { readonly kind: 'revision'; readonly revision: number };
 
 export interface ArchiveReadOptions {
   /** Id of the timeline. The default is the one that chooseTimeline() returns. */
   readonly timeline?: string | undefined;
-  /** The writers to follow at forks. */
+  /** The ids of the writers to follow where two clusters have written different entries. */
   readonly writers?: readonly string[] | undefined;
-  /** Name of the timeline's full to start from. The default is the newest one before the target. */
+  /** Name of the timeline's full backup to start from. The default is the newest one before the target. */
   readonly full?: string | undefined;
   readonly signal?: AbortSignal | undefined;
 }
@@ -42,7 +42,7 @@ export interface PlannedLog extends LogRef {
   readonly through: number;
 }
 
-/** Shows that the timeline had entries up to `index`. */
+/** Evidence that the timeline had entries up to `index`, so a shorter log has lost files. `source` names the evidence in messages. */
 export interface Proof {
   readonly index: number;
   readonly source: string;
@@ -51,16 +51,16 @@ export interface Proof {
 export interface Plan {
   readonly timeline: Timeline;
   readonly full: UsableFull;
-  /** The full to start from if `full` cannot be read: the later one that was passed over as suspect, or else the one before. */
+  /** The backup to suggest if the chosen one is unreadable: a later one that was skipped as suspect, or else the previous one. */
   readonly spareFull: UsableFull | undefined;
   /** The files to read. Each starts at or before the entry that follows the files before it. */
   readonly files: readonly PlannedLog[];
-  /** The first file after a gap that ends `files`. */
+  /** The first log file after the gap, if `files` stop at a gap in the log. */
   readonly afterGap: LogRef | undefined;
-  /** The error of an open fork that ends `files`. */
+  /** The error to throw if `files` end at a fork whose side the operator has not chosen. */
   readonly fork: ArchiveError | undefined;
   readonly proofs: readonly Proof[];
-  /** Reasons why the state may not be the cluster's. */
+  /** Reasons why the restored data may be wrong. */
   readonly caveats: readonly string[];
   readonly warnings: readonly string[];
 }
@@ -79,7 +79,7 @@ function describeTarget(target: Target): string {
   return target.kind === 'time' ? describeTime(target.timeMs) : `revision ${target.revision}`;
 }
 
-/** A target before a timeline began belongs to the parent, even past the branch: the parent was the cluster at that time. */
+/** Finds the target's timeline. A target before a timeline began is in the parent, even past the branch point: the parent was live then. */
 function timelineFor(catalog: Catalog, target: Target, options: ArchiveReadOptions): Timeline {
   const id = options.timeline;
   const named = id === undefined ? chooseTimeline(catalog) : catalog.timelines.find((timeline) => timeline.id === id);
@@ -94,7 +94,7 @@ function timelineFor(catalog: Catalog, target: Target, options: ArchiveReadOptio
   for (const [at, parent] of line.slice(1, line.indexOf(found) + 1).entries())
     requireSuccession(parent, line[at] as Timeline, [found]);
   if (id === undefined && target.kind === 'time') requireSoleClaim(catalog, found, target.timeMs);
-  // A full must not choose the timeline, or a restore would silently lack the writes of the later ones.
+  // Naming a full backup must not switch to its timeline, or the restore would silently lack the writes of later timelines.
   const owner = catalog.timelines.find(({ fulls }) => fulls.some(({ name }) => name === options.full)) ?? found;
   if (owner !== found) {
     const problem = `${describeTarget(target)} lies in timeline ${found.id}, and ${options.full} does not`;
@@ -104,7 +104,7 @@ function timelineFor(catalog: Catalog, target: Target, options: ArchiveReadOptio
   return found;
 }
 
-/** Adds to the error of a full how to restore without that full. */
+/** Extends the error of an unusable full backup with advice to start from `spare`. */
 export function withoutFull(problem: ArchiveError, spare: UsableFull | undefined): ArchiveError {
   if (spare === undefined) return problem.after(undefined);
   const advice = `${problem.message}; a restore that starts from the ${isSuspect(spare) ? 'doubted' : 'older'} full ${spare.name} does not need this file`;
@@ -138,10 +138,11 @@ function fullFor(
   }
   const problem = candidates.findLast((one) => one.index > full.index && one.problem)?.problem;
   if (problem !== undefined && target.kind === 'latest') throw withoutFull(problem, full);
-  // If the operator has chosen the full's writer, the log before the full is the other cluster's, and must not be replayed.
+  // With two clusters on one timeline, the operator may choose this backup's writer. The other cluster's earlier log must then not be
+  // replayed.
   const isChosen = writers.includes(leaderOf(full)) && !isContradicted(full);
   if (!isSuspect(full) || isChosen) return full;
-  // The log is right whatever its leader's state was, so a replay from an older full gives the right state.
+  // A corrupt leader still uploads a correct log, so a replay from an older full backup avoids the suspect one.
   const older = usable.findLast((one) => one.index < full.index && !isSuspect(one));
   const isJoined =
     older !== undefined && !gapsIn(timeline.runs, older.index, full.index).some(({ first }) => first <= full.index);
@@ -157,7 +158,7 @@ async function filesFor(
   const { timeline } = full;
   const end = (side.fork?.index ?? Infinity) - 1;
   const listed: PlannedLog[] = [];
-  // One string for each writer, so that the plan does not keep every listed name in memory.
+  // Interns the writer ids. Each is a substring of a file name, and would keep that whole name in memory.
   const writers = new Map<string, string>();
   for await (const { writer: id, first, last, bytes } of archive.listLogs(timeline, full.index, signal)) {
     const writer = writers.get(id) ?? id;
@@ -165,7 +166,7 @@ async function filesFor(
     const through = Math.min(last, end, side.limitOf(writer));
     if (through >= first && through > full.index) listed.push({ timeline, writer, first, last, bytes, through });
   }
-  // Short files come first, so that the marks of an old leader date its entries, and not the later marks of its successor.
+  // Files that end first come first, so that overlapping entries get the old leader's timestamps, and not its successor's later ones.
   listed.sort((one, other) => one.through - other.through);
   const files: PlannedLog[] = [];
   const waiting: PlannedLog[] = [];
@@ -184,7 +185,7 @@ async function filesFor(
 
 function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[], side: Side): Proof[] {
   const proofs = fulls.filter(isFinished).map(({ index, name }) => ({ index, source: `the full ${name}` }));
-  // A bucket whose listings lag may show the plan less than it has shown the catalog.
+  // Listings may be eventually consistent, so the plan's listing may lack files that the catalog's had.
   const listed = timeline.runs.reduce(
     (most, { writer, last }) => Math.max(most, Math.min(last, side.limitOf(writer))),
     0,
@@ -194,13 +195,13 @@ function proofsOf(catalog: Catalog, timeline: Timeline, fulls: readonly Full[], 
   const ends = timeline.notes.ends.filter(({ writer }) => !isForked || side.limitOf(writer) === Infinity);
   const end = ends.at(-1);
   const noted = end === undefined ? [] : [{ index: end.index, source: `the note of writer ${end.writer}` }];
-  // After a fork, a rehearsal or a child may know the other side.
+  // After a fork, the index recorded by `backup verify` or by a child timeline may belong to the other side, so neither is used.
   if (isForked) return [...proofs, ...noted, listing];
   if (timeline.rehearsal !== undefined) proofs.push({ index: timeline.rehearsal.index, source: 'the last rehearsal' });
   proofs.push(...noted);
   for (const child of catalog.timelines) {
     const index = reachedByRecord(timeline, child);
-    // Only a full vouches for a record.
+    // A timeline's record is not authenticated, so it counts only if a usable full backup holds a copy of it.
     if (child.earliest !== undefined && index > 0) proofs.push({ index, source: `the record of timeline ${child.id}` });
   }
   return [...proofs, listing];
@@ -219,7 +220,7 @@ function* warningsOf(catalog: Catalog, timeline: Timeline, side: Side, target: T
     else if (target.kind === 'revision' && target.revision <= highestRevision)
       yield `${problem}; timeline ${parent} may have another state at revision ${target.revision}`;
   }
-  // After a fork, nothing shows the side of a writer whose log files are missing.
+  // A writer whose log files are missing cannot be assigned to either side of a fork.
   for (const { writer, index } of [...timeline.notes.ends, ...timeline.fulls.filter(isFinished)]) {
     if (index > side.limitOf(writer) && !timeline.runs.some((run) => run.writer === writer))
       yield `writer ${writer} had reached entry ${index}, and is left out: no log file shows which side it has followed`;

@@ -1,8 +1,9 @@
 /**
- * Reads a backup up to a target: the bytes of a full, and then the entries that follow it.
+ * Reads a backup up to a target: the bytes of a full backup, and then the entries that follow it.
  *
- * A reading either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed, because nothing is written
- * after them. A note of the end, a later full, a rehearsal or a child timeline reveals even that.
+ * The reader either reaches its target or throws. Only the loss of a timeline's very last files can go unnoticed, because nothing is
+ * written after them. An `end` note in the bucket, a later full backup, the record of a `backup verify` or a child timeline reveals even
+ * that.
  */
 import { ArchiveError, asProblem, fileError } from '../common/errors.js';
 import { describeMoment, describeTime, type Moment, momentOf } from '../common/moment.js';
@@ -27,18 +28,20 @@ export class Reading {
   /** The timeline that holds the target. It may be an ancestor of the requested one. */
   readonly timeline: Timeline;
   readonly full: StoredFullRecord & { readonly name: string };
-  /** Stored bytes of the full and of the log files after it. A target before the end needs fewer. */
+  /** Stored bytes of the full backup and of the log files after it. A target before the end needs fewer. */
   readonly bytes: number;
-  /** Findings that do not stop a restore. Show them to the operator. */
+  /** Problems that do not stop a restore. Show them to the operator. */
   readonly warnings: readonly string[];
-  /** The warnings which say that the state may not be the cluster's. */
+  /** The subset of `warnings` which says that the restored data may be wrong. */
   readonly caveats: readonly string[];
   bytesRead = 0;
-  /** The moment of the last batch, or of the full. */
+  /** The moment after the last batch of entries read so far. It starts at the full backup. */
   reached: Moment;
   /** True if the log has ended before the target's time. The cluster was idle since `reached`, or its last files never arrived. */
   isPastEnd = false;
-  /** The batch whose mark is the first after the target's time. A mark dates only the last entry, so others may precede the target. */
+  /**
+   * The first batch whose time is after the target. That time applies only to its last entry, so earlier entries may precede the target.
+   */
   straddling: EntryBatch | undefined;
   readonly #archive: Archive;
   readonly #plan: Plan;
@@ -58,7 +61,7 @@ export class Reading {
     this.reached = momentOf(this.full);
   }
 
-  /** Chooses the files. It reads no part and no entries yet. */
+  /** Chooses the files to restore from, without downloading their data yet. */
   static async open(
     archive: Archive,
     catalog: Catalog,
@@ -68,7 +71,7 @@ export class Reading {
     return new Reading(archive, await planRead(archive, catalog, target, options), target, options.signal);
   }
 
-  /** Yields the full's bytes, a part at a time. */
+  /** Yields the full backup's bytes, a part at a time. */
   async *state(): AsyncGenerator<Uint8Array> {
     const { full, spareFull } = this.#plan;
     const parts = full.record.parts.map((part, at) => ({ ...part, name: partName(full, at) }));
@@ -84,7 +87,7 @@ export class Reading {
     }
   }
 
-  /** Yields the entries after the full. For a revision, the last batch may go past the target, and the caller stops within it. */
+  /** Yields the entries after the full backup. For a revision, the last batch may go past the target, and the caller stops within it. */
   async *log(): AsyncGenerator<EntryBatch> {
     const target = this.#target;
     const hasRevision = (): boolean => target.kind === 'revision' && this.reached.revision >= target.revision;
@@ -102,7 +105,7 @@ export class Reading {
     } catch (error) {
       const problem = asProblem(error);
       if (problem.lastGood !== undefined && problem.lastGood.index < this.reached.index) throw problem;
-      // The last good moment of an error must itself be restorable.
+      // Errors suggest the last good moment as a target, so a restore to exactly that time must succeed.
       if (target.kind === 'time' && target.timeMs === this.reached.timeMs) return;
       throw problem.after(this.reached);
     }
@@ -118,7 +121,9 @@ export class Reading {
     this.isPastEnd = target.kind === 'time' && target.timeMs > this.reached.timeMs && !isDated;
   }
 
-  /** Yields the ordinary entries after `moment`, up to the first mark with a higher revision. Overlapping files may repeat an entry. */
+  /**
+   * Yields the ordinary entries after `moment`, up to the first time mark with a higher revision. Overlapping files may repeat an entry.
+   */
   async *entriesAtRevision(moment: Moment): AsyncGenerator<EntryBatch['entries'][number]> {
     for (const file of this.#plan.files.filter(({ through }) => through > moment.index)) {
       const { entries, marks } = await this.#archive.readLog(file, this.#signal);
@@ -148,7 +153,10 @@ export class Reading {
     return fileError('missing', logFolder(this.timeline.id), problem);
   }
 
-  /** Throws if `next`, the first mark after `timeMs`, may owe its date to a clock that was ahead. Its writes may then be older. */
+  /**
+   * Throws if `next`, the first moment after `timeMs`, may have been stamped by a clock that was ahead. Its writes may then precede
+   * `timeMs`.
+   */
   #requireSoundDates(timeMs: number, next: Moment): void {
     const note = this.timeline.notes.clocks.find(
       (one) => isEvidence(one, this.full.timeline.timeMs) && next.timeMs > one.fromMs && timeMs < one.untilMs,
@@ -167,7 +175,7 @@ export class Reading {
     const splice = new Splice(files, momentOf(this.full), this.full.term);
     const load = (file: PlannedLog, signal: AbortSignal): Promise<Uint8Array> =>
       this.#archive.fetch(logName(file), file.bytes, signal);
-    // Files wait compressed, because only their stored size is known in advance.
+    // Prefetched files stay compressed until they are needed, because the memory limit can count only their stored size in advance.
     for await (const [file, stored] of prefetch(files, ({ bytes }) => bytes, load, this.#signal)) {
       this.bytesRead += stored.length;
       yield* splice.add(await this.#archive.openLog(file, stored));
@@ -176,7 +184,7 @@ export class Reading {
     if (shortfall !== undefined) throw shortfall;
   }
 
-  /** The file after a gap names the file that it continues. */
+  /** Builds the error for a gap in the log. The file after the gap links to its predecessor, which gives the missing file's name. */
   async #gapError(first: number, next: LogRef): Promise<ArchiveError> {
     const file = await this.#archive.readLog(next, this.#signal).catch((error: unknown) => void asProblem(error));
     const previous = parseLogName(file?.previous?.name ?? '');

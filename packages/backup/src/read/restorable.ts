@@ -1,8 +1,8 @@
 /**
- * Answers whether a bucket can restore a moment, for everything that reports on a backup or deletes from it.
+ * Checks whether a bucket can restore a moment, for everything that reports on a backup or deletes from it.
  *
- * The answer comes from the Reading that a restore itself would follow, so the two cannot disagree. To ask about the files that a deletion
- * would leave, pass a catalog without the others.
+ * The check uses the same RestoreReader as a restore, so the two cannot disagree. To test a deletion beforehand, pass a catalog with only
+ * the files that would remain.
  */
 import { type ArchiveError, asProblem, damaged } from '../common/errors.js';
 import type { Archive } from '../format/archive.js';
@@ -11,15 +11,15 @@ import type { Catalog, Timeline } from './catalog.js';
 import type { ArchiveReadOptions } from './plan.js';
 import { Reading } from './reading.js';
 
-/** Reads a full's state, and rejects with an ArchiveError if it was damaged before its files were sealed. */
+/** Parses a full backup's state, and rejects with an ArchiveError if the state was already corrupt when its checksums were computed. */
 export type StateCheck = (reading: Reading) => Promise<unknown>;
 
 export interface RestoreQuestion extends ArchiveReadOptions {
-  /** `listed` rests on names, records and notes. `read` also fetches every file that the restore uses, and checks its content. */
+  /** The depth of the check. `listed` uses file names and metadata. `read` also downloads and checks every file that the restore needs. */
   readonly evidence: 'listed' | 'read';
-  /** Used for the evidence `read`. The default checks only the files. */
+  /** Validates the full backup's state in a `read` check. The default checks only the files' integrity. */
   readonly checkState?: StateCheck | undefined;
-  /** True to ask only about the moment of the full that `full` names. The default is the latest moment. */
+  /** True to check only the full backup that `full` names, without the log after it. */
   readonly isFullAlone?: boolean;
 }
 
@@ -28,7 +28,7 @@ export interface RestoreVerdict {
   readonly problem: ArchiveError | undefined;
   /** Undefined if the restore could not even begin. */
   readonly reading: Reading | undefined;
-  /** The last index up to which the files are known to lead, or 0. */
+  /** The last log index that a restore is known to reach, or 0. */
   readonly reach: number;
 }
 
@@ -36,14 +36,17 @@ async function readFiles(reading: Reading): Promise<void> {
   for await (const _part of reading.state());
 }
 
-/** Returns an error for each file that a rehearsal has found damaged, and that retention has not deleted. */
+/** Returns an error for each file that `backup verify` has found damaged, and that retention has not deleted. */
 export function notedDamage({ notes, fulls, earliest }: Timeline): ArchiveError[] {
   const exists = (name: string): boolean =>
     fulls.some((full) => full.name === name) || (parseLogName(name)?.last ?? 0) > (earliest?.index ?? 0);
   return notes.bad.filter(exists).map((name) => damaged(name, '`quorate backup verify` has failed at it'));
 }
 
-/** A rehearsal replays the files, so it may have found more than reading them does. */
+/**
+ * Returns the damage that `backup verify` has recorded for a needed file. That command replays the files, so it finds more than a read
+ * does.
+ */
 function knownDamage({ timeline, full }: Reading, withLog: boolean): ArchiveError | undefined {
   return notedDamage(timeline).find(
     ({ file = '' }) => file === full.name || (withLog && (parseLogName(file)?.last ?? 0) > full.index),

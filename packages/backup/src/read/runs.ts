@@ -1,4 +1,6 @@
-/** Sums up a timeline's log files from their names. A week has 600,000 files but few runs, so only the runs stay in memory. */
+/**
+ * Summarises log files as runs: gapless sequences by one writer. A week has 600,000 files but few runs, so only the runs stay in memory.
+ */
 import { mapInParallel } from '../common/prefetch.js';
 import type { Archive, ListedLog } from '../format/archive.js';
 import type { LogRef } from '../format/names.js';
@@ -20,7 +22,7 @@ export interface LogRun extends IndexRange {
   readonly lastFile: LogRef;
 }
 
-/** Adds a run to its writer's runs, none of which may end later. */
+/** Appends a run of log files to its writer's list, and merges it with the runs that it touches. No listed run may end later. */
 function add(byWriter: Map<string, LogRun[]>, added: LogRun): void {
   const runs = byWriter.get(added.writer) ?? [];
   byWriter.set(added.writer, runs);
@@ -43,7 +45,10 @@ async function runsIn(archive: Archive, timeline: string, range: IndexRange, sig
   return [...byWriter.values()].flat();
 }
 
-/** Returns the runs beyond `after`, in the order of their first entries. The listing is split at some of the rising `indexes`, to run in parallel. */
+/**
+ * Returns the gapless runs of log files after the index `after`, in the order of their first entries. The listing is split at some of the
+ * rising `indexes`, to run in parallel.
+ */
 export async function listRuns(
   archive: Archive,
   timeline: string,
@@ -60,7 +65,7 @@ export async function listRuns(
   return [...byWriter.values()].flat().toSorted((one, other) => one.first - other.first);
 }
 
-/** Returns the entries after `start` and up to `end` that no run has. */
+/** Returns the index ranges after `start` and up to `end` that no log file covers. */
 export function gapsIn(runs: readonly LogRun[], start: number, end: number): IndexRange[] {
   const gaps: IndexRange[] = [];
   let covered = start;
@@ -78,7 +83,7 @@ export interface LogEnd {
   readonly file: ListedLog | undefined;
 }
 
-/** Finds how far the log continues from `index` without a gap. A new leader goes on from there. */
+/** Finds how far the log continues from `index` without a gap. */
 export async function logEnd(archive: Archive, timeline: string, index: number, signal?: AbortSignal): Promise<LogEnd> {
   let end: LogEnd = { index, file: undefined };
   for await (const file of archive.listLogs(timeline, index - 1, signal))

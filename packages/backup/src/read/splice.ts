@@ -6,10 +6,10 @@ import type { LogEntry } from '../format/log-file.js';
 import { isSameEntry } from './forks.js';
 import type { PlannedLog } from './plan.js';
 
-/** The number of files whose hashes are kept. A writer continues one of the last files that it has seen. */
+/** Number of recent files whose hashes are kept to check links. A log file links to one of the last files that its writer had seen. */
 const HASHES_MAX = 1024;
 
-/** The entries up to one mark. */
+/** Consecutive log entries, up to the next one whose time and revision the backup records. */
 export interface EntryBatch {
   readonly entries: readonly LogEntry[];
   /** The state after the last entry. Its time is never before that of the batch before. */
@@ -31,14 +31,14 @@ export class Splice {
   readonly #hashes = new Map<string, { readonly sha256: string; readonly writer: string; readonly before: Moment }>();
   /** The files that a later file overlaps. */
   #used: Used[] = [];
-  /** Entries that no mark has dated yet, because a fork cut their file. */
+  /** Entries that wait for the next file's first time mark, because a fork cut their own file short. */
   #pending: LogEntry[] = [];
   #added = 0;
   #covered: number;
   #term: number;
   #moment: Moment;
 
-  /** `start` and `term` describe the full that the files continue. */
+  /** `start` and `term` describe the full backup that the files continue. */
   constructor(planned: readonly PlannedLog[], start: Moment, term: number) {
     this.#planned = planned;
     this.#needed = new Float64Array(planned.length);
@@ -57,7 +57,7 @@ export class Splice {
     return this.#covered;
   }
 
-  /** Takes the next planned file, and returns its new entries. Throws a `fork` with its last good moment if the file does not fit. */
+  /** Takes the next planned file, and returns its new entries. Throws a `fork` error with its last good moment if the file does not fit. */
   add(file: LogFile): EntryBatch[] {
     const { through } = this.#planned[this.#added++] as PlannedLog;
     this.#checkLink(file);

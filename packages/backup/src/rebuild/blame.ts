@@ -1,6 +1,7 @@
 /**
- * Decides which full is wrong. A leader whose memory is damaged uploads a full with sound files and a fitting hash, and a replay from that
- * full then misses every sound one. Only the members' checks, whose results are in the log, tell the two sides apart.
+ * Decides which of two disagreeing full backups is wrong. A leader with corrupt memory uploads intact files with a matching hash, and a
+ * replay from that backup then disagrees with every correct one. Only the members' consistency checks, whose results are in the log, show
+ * which side is right.
  */
 
 import type { CheckRecord } from '@quorate/core';
@@ -10,27 +11,30 @@ import type { StoredFullRecord } from '../format/archive.js';
 export type NamedFull = StoredFullRecord & { readonly name: string };
 
 export interface Evidence {
-  /** The fulls of a replay, which has started from the first. */
+  /** The full backups that the replay covers. It started from the first. */
   readonly fulls: readonly NamedFull[];
-  /** The first full whose state the replay has not given. */
+  /** The first full backup whose hash differs from the replayed state. */
   readonly unmatched: NamedFull | undefined;
-  /** The results that the replay has passed, in their order. */
+  /** The results of the consistency checks in the replayed log, in order. */
   readonly checks: readonly CheckRecord[];
-  /** Reads the id of the member that has uploaded a full. */
+  /** Reads the id of the member that has uploaded a full backup. */
   readonly memberOf: (full: NamedFull) => Promise<number>;
 }
 
-/** A member that a check has found to differ. Without a majority, every compared member differs, and the check says nothing of who is right. */
+/**
+ * A member that a consistency check has found to differ. Without a majority, every compared member differs, and the check says nothing of
+ * who is right.
+ */
 interface Suspect {
   readonly name: string;
   readonly hasMajority: boolean;
 }
 
-/** A rehearsal's finding that some fulls are wrong, or may be. */
+/** The error of `backup verify` when some full backups hold a wrong state, or may do so. */
 export class Blame extends ArchiveError {
-  /** The fulls of members that a majority has found to differ. */
+  /** Names of the full backups uploaded by members that differed from the majority. */
   readonly outvoted: readonly string[];
-  /** The fulls of which nothing says whether they are right. */
+  /** Names of the full backups in a mismatch where either side may be right. */
   readonly conflicting: readonly string[];
 
   constructor(
@@ -45,7 +49,7 @@ export class Blame extends ArchiveError {
   }
 }
 
-/** Only the first check that has compared the member after `index` counts. */
+/** Returns the member `id` if it differed in the first consistency check that included it from `index` on. */
 function suspectAfter(index: number, id: number, checks: readonly CheckRecord[]): Suspect | undefined {
   for (const { members, differing } of checks.filter((check) => check.index >= index)) {
     const member = members.find((one) => one.id === id);
@@ -71,7 +75,10 @@ function from(suspect: Suspect | undefined): string {
   return `comes from the member ${suspect?.name}, which a check then found to differ`;
 }
 
-/** Returns the warning of a restore that has replayed a verdict on its full. Release 0.6.0 leaves no note of that in the bucket. */
+/**
+ * Returns a warning if a consistency check in the replayed log found that the backup's uploader differs. Release 0.6.0 does not flag such a
+ * backup in the bucket.
+ */
 export function replayedCaveats(
   { name, index }: NamedFull,
   memberId: number,
@@ -81,7 +88,10 @@ export function replayedCaveats(
   return suspect === undefined ? [] : [`${name} ${from(suspect)}, so the restored data may be wrong`];
 }
 
-/** Returns undefined if the fulls agree, and the last one is beyond suspicion or confirmed by one that is. */
+/**
+ * Returns an error that names the wrong full backups. Returns undefined if all agree, and at least one comes from a member that is not
+ * suspect.
+ */
 export async function blame(evidence: Evidence): Promise<Blame | undefined> {
   const { fulls, unmatched } = evidence;
   const agreeing = fulls.slice(0, unmatched && fulls.indexOf(unmatched));
@@ -101,7 +111,7 @@ export async function blame(evidence: Evidence): Promise<Blame | undefined> {
     return new Blame(problem, outvoted, conflicting, { file: last.name });
   }
   if (outvoted.includes(unmatched) && !suspects.has(last)) {
-    // The replay has only loaded the first full, and has compared it with nothing.
+    // The first full backup was only loaded and never compared, so it cannot be called the last good moment.
     const details = { file: unmatched.name, lastGood: last === first ? undefined : last };
     return new Blame(`${difference}, and ${from(suspects.get(unmatched))}`, outvoted, conflicting, details);
   }

@@ -1,8 +1,8 @@
 /**
- * Finds a time between two marks by the log's own date entries.
+ * Finds where to stop a restore to a time that lies between two of a log file's time marks.
  *
  * Marks live in a member's memory until they are uploaded. A restart loses them, and a long outage thins them out, so one mark may follow
- * hours of writes. The date entries are in the log itself, and give each write the second that it has in the store's history.
+ * hours of writes. The Raft log's own timestamp entries fill in: they give each write the second that it has in the store's history.
  */
 
 import { dateIn } from '@quorate/core';
@@ -16,7 +16,9 @@ export interface DatedEntries {
   readonly timeMs: number;
 }
 
-/** Returns the leading entries whose second has ended by `timeMs`, if any. `latestMs` is the store's date before the first entry. */
+/**
+ * Returns the leading entries written in a second that has ended by `timeMs`, if any. `latestMs` is the store's last timestamp before them.
+ */
 export function entriesUntil(
   entries: readonly LogEntry[],
   latestMs: number | undefined,

@@ -8,12 +8,12 @@ import { noteRestored } from '../format/notes.js';
 import { logEnd } from '../read/runs.js';
 import type { Rebuilt } from './rebuild.js';
 
-/** Allowance for an upload that is under way, and the limit of the wait for a living writer's next upload. */
+/** Milliseconds allowed for an upload in progress, and the longest wait for a running cluster's next upload. */
 const UPLOAD_MS = 500;
 const QUIET_MAX_MS = 30_000;
 const NOTE_MS_MAX = 5_000;
 
-/** `latest` is the rebuilt latest moment. The function waits only if that moment is a few intervals old at most. */
+/** Whether a cluster still uploads after `latest`. The function waits for a next upload only if `latest` is at most a few intervals old. */
 export async function isGrowing(
   archive: Archive,
   latest: Rebuilt,
@@ -28,8 +28,8 @@ export async function isGrowing(
 }
 
 /**
- * Leaves the note by which the new cluster notices the old one's later writes. A failure gives a warning and no error, because a restore
- * must work with credentials that may only read.
+ * Records the restore in the bucket, so that the new cluster notices the old one's later writes. A failure gives a warning and no error,
+ * because a restore must work with credentials that may only read.
  */
 export async function noteLatest(archive: Archive, latest: Rebuilt, newClusterId: number): Promise<string[]> {
   const note = { index: latest.moment.index, lastIndex: latest.lastIndex, clusterId: newClusterId };

@@ -1,4 +1,4 @@
-/** A revision is not the whole state: changes of users and roles take none, so a restore to a revision can undo one unnoticed. */
+/** Changes of users and roles do not raise the revision, so a restore to a revision could undo one unnoticed. This file warns of that. */
 
 import { containsCommand } from '@quorate/core';
 import { nodePlatform } from '@quorate/io/node';
@@ -10,7 +10,7 @@ import type { Reading } from '../read/reading.js';
 const ADVICE = 'Restore with --at or --latest, or check the users before clients connect';
 const NAMED_MAX = 5;
 
-/** Returns a warning if users or roles changed after `moment`, and before the log's next mark with a higher revision. */
+/** Returns a warning if users or roles changed after `moment`, and before the log's next time mark with a higher revision. */
 export async function userChangesLeftOut(reading: Reading, moment: Moment): Promise<readonly string[]> {
   const changes = new Set<string>();
   try {

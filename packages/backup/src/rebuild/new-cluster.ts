@@ -10,11 +10,12 @@ import type { Rebuilt } from './rebuild.js';
 import { REVISION_GAP } from './revision-gap.js';
 
 /**
- * The distance to the restored revision also grows with the backup's age, faster than any cluster writes. A restored cluster may be lost before its first upload,
- * and the next restore, which reads the same bucket, must begin above that cluster's revisions.
+ * A restore also raises the revision by this much per millisecond of the backup's age, which is faster than any cluster writes. A restored
+ * cluster may be lost before its first upload, and the next restore, which reads the same bucket, must begin above that cluster's
+ * revisions.
  */
 const REVISIONS_PER_MS = 1_000;
-/** A year. A wrong clock thus costs less than 1 % of REVISION_MAX. */
+/** The backup's age counts up to a year, so a wrong clock uses up less than 1 % of REVISION_MAX. */
 const AGE_MAX_MS = 365 * 86_400_000;
 
 const SWEEP_KEYS = 20_000;
@@ -23,7 +24,7 @@ const ADVICE =
   'writes after that moment are gone, so jobs that finished later, schedules and `once` writes may run again. Restart programs that ' +
   'do not handle the failure of a watch';
 
-/** Changes `rebuilt.state`, and returns what an operator must know about the restore. */
+/** Clears the alarms of `rebuilt.state`, replaces its token key and raises its revision. Returns a report for the operator. */
 export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promise<TraceEvents['restored']> {
   const { state, moment, timeline, highestRevision, newestTimeMs } = rebuilt;
   const { store } = state;
@@ -49,8 +50,8 @@ export async function renew(rebuilt: Rebuilt, nowMs: number = Date.now()): Promi
 }
 
 /**
- * Returns a member directory that names the new cluster's parent. The parent is the timeline that the restore replaces, even if the state
- * has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
+ * Returns an empty member list that names the new cluster's parent timeline. The parent is the timeline that the restore replaces, even if
+ * the state has none of its entries. Otherwise the prefix would hold two timelines without children, and no later restore could choose.
  */
 export function branchingDirectory({ state, timeline, replaced }: Rebuilt): Directory {
   const branch = { id: replaced, index: replaced === timeline ? state.appliedIndex : 0 };

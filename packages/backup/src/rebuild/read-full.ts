@@ -1,4 +1,4 @@
-/** Reads the snapshot in a full. The archive checks only the files around it. */
+/** Parses and checks the snapshot inside a full backup. Archive checks only the integrity of the files that carry it. */
 
 import { createHash } from 'node:crypto';
 import { messageOf } from '@quorate/api/common';
@@ -12,10 +12,10 @@ import type { Moment } from '../common/moment.js';
 import type { Reading } from '../read/reading.js';
 import type { StateCheck } from '../read/restorable.js';
 
-/** Bytes of a full between two pauses. */
+/** Bytes to parse before yielding to the event loop. */
 const SLICE_BYTES = 256 * 1024;
 
-/** Parses a full as a restore does, but keeps nothing, because a leader has no memory for a second state. */
+/** Parses a full backup as a restore does, but keeps nothing, because a leader has no memory for a second state. */
 export function parsing(pause: () => Promise<void>): StateCheck {
   return async (reading) => {
     const store = new StateReader(nodePlatform, discarding());
@@ -32,7 +32,7 @@ function discarding(): StateSink {
   return {
     header: ({ leases }) => void (leasesLeft = leases),
     lease: () => void (leasesLeft -= 1),
-    // The reader expects a new id while the leases come, and a known one afterwards.
+    // StateReader rejects a duplicate id while it reads leases, and an unknown id afterwards. This passes both checks without storing ids.
     hasLease: () => leasesLeft === 0,
     version: nothing,
     plain: nothing,
@@ -41,7 +41,7 @@ function discarding(): StateSink {
   };
 }
 
-/** Passes the state's bytes in a full to `take`, and returns the full's header. */
+/** Passes the state's bytes in a full backup to `take`, and returns the full backup's header. */
 export async function readFull(
   reading: Reading,
   take: (block: Uint8Array) => void,

@@ -24,7 +24,7 @@ import { userChangesLeftOut } from './left-out.js';
 import { loadFull, requireKnown } from './read-full.js';
 import { REVISION_GAP } from './revision-gap.js';
 
-/** Entries between two pauses. */
+/** Entries to apply before yielding to the event loop. */
 const SLICE_ENTRIES = 8_192;
 
 export interface RebuildOptions extends ArchiveReadOptions {
@@ -32,11 +32,11 @@ export interface RebuildOptions extends ArchiveReadOptions {
   readonly catalog?: Catalog | undefined;
   /** Receives the number of bytes that have been read, and their total. */
   readonly progress?: ((bytes: number, totalBytes: number, timeline: string) => void) | undefined;
-  /** Lets other work run. A simulation replaces it. Default: one turn of the event loop. */
+  /** Lets other work run. A simulation replaces it. Default: setImmediate(). */
   readonly pause?: (() => Promise<void>) | undefined;
   /** Log indexes at which the replay calls `visit`. */
   readonly stops?: { readonly indexes: ReadonlySet<number>; visit(state: StateMachine): Promise<void> } | undefined;
-  /** Receives the result of each check that the replayed entries record. */
+  /** Receives the result of each consistency check that the replayed entries record. */
   readonly checked?: ((check: CheckRecord) => void) | undefined;
   /** Whether the caller restores the users too, and must be warned if a revision leaves changes of them out. */
   readonly restoresUsers?: boolean;
@@ -57,11 +57,11 @@ export interface Rebuilt {
   readonly clusterId: number;
   /** The highest revision of any timeline in the bucket. */
   readonly highestRevision: number;
-  /** The date of the bucket's last moment, whichever moment was rebuilt. */
+  /** The time of the newest data in the bucket, regardless of the restore's target. */
   readonly newestTimeMs: number;
   /** True if the requested time is later than the backup's last write. */
   readonly isPastEnd: boolean;
-  /** True if a warning says that the state may not be the cluster's. */
+  /** True if a warning says that the restored data may be wrong. */
   readonly isInDoubt: boolean;
   readonly warnings: readonly string[];
 }
@@ -119,13 +119,16 @@ export async function rebuild(archive: Archive, target: Target, options: Rebuild
   };
 }
 
-/** A copy of a cluster's disks shares its timeline until one of the two notices, and has other writes under the same revisions. */
+/**
+ * Throws unless the running cluster reports `moment` as uploaded. A cluster on cloned disks shares the timeline until one of the two
+ * notices, and has other writes under the same revisions.
+ */
 function requireUploaded(
   { uploadedIndex, pendingMs }: NonNullable<RebuildOptions['uploaded']>,
   target: Target,
   moment: Moment,
 ): void {
-  // A write that waits for its upload may precede the time.
+  // A write that is not uploaded yet may precede the target time, so the uploads must have gone past the moment.
   const neededIndex = moment.index + (target.kind === 'time' && pendingMs > 0 ? 1 : 0);
   if (neededIndex <= uploadedIndex) return;
   const problem = `the cluster has not confirmed that the backup at ${describeMoment(moment)} is its own`;
@@ -135,12 +138,15 @@ function requireUploaded(
   );
 }
 
-/** A cluster that was forced, copied or restored from a file keeps its numbering, so after the branch its parent has other writes under the same revisions. */
+/**
+ * Returns a warning if `moment` lies in an ancestor timeline, after this cluster branched off. A cluster that was forced, cloned or
+ * restored from a file keeps counting its revisions, so the ancestor has other writes under the same numbers.
+ */
 function leftBehind(catalog: Catalog, own: string | undefined, { full }: Reading, moment: Moment): string | undefined {
   const line = catalog.timelines.filter(({ id }) => id === own).flatMap((one) => [one, ...ancestorsOf(catalog, one)]);
   const child = line.find(({ record }) => record?.parent?.timeline === full.timeline.id)?.record;
   if (child === undefined || moment.index <= (child.parent?.index ?? 0)) return undefined;
-  // The bump of a restored file counts from that file's revision, which may be far below the moment's.
+  // Revisions cannot overlap if the new cluster began far above this one. A restore from an old snapshot file may have jumped too little.
   if (child.clusterId !== full.timeline.clusterId && child.revision >= moment.revision + REVISION_GAP / 2)
     return undefined;
   return `the backup has revision ${moment.revision} only in timeline ${full.timeline.id}, which this cluster had left by then`;
@@ -204,7 +210,7 @@ class Replay {
     return reached;
   }
 
-  /** Goes on from the last mark before `timeMs`, as far as the log dates its entries before that time too. */
+  /** Applies the first part of the batch that spans `timeMs`: the entries that the log's own timestamps place before that time. */
   async runOn({ straddling }: Reading, reached: Moment, timeMs: number): Promise<Moment> {
     const state = this.#state;
     const dated = straddling && entriesUntil(straddling.entries, state.store.dates.latestMs, timeMs);
@@ -236,8 +242,8 @@ class Replay {
   }
 
   /**
-   * An expiry takes a revision for each of its leases, so the target may lie within the entry. This applies an expiry lease by lease, and
-   * returns an empty entry in its place.
+   * One entry can expire many leases with a revision each, so the target revision may lie within the entry. This applies an expiry lease by
+   * lease, and returns an empty entry in its place.
    */
   #expiredSingly(entry: LogEntry): LogEntry {
     const command = containsCommand(entry.data) ? commandIn(nodePlatform, entry.data) : undefined;

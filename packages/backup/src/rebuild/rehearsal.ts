@@ -1,9 +1,9 @@
 /**
- * Rehearses the restore of one timeline without writing a data directory.
+ * Tests the restore of one timeline without writing a data directory.
  *
- * Members with equal states have equal bytes, and each full records the hash of those bytes. A replay from one full must therefore arrive
- * at the hash of the next. That proves the log in between, and the program that replays it. If the hashes differ, either full may be the
- * wrong one (blame.ts).
+ * Members with equal states have equal bytes, and each full backup records the hash of those bytes. A replay from one full backup must
+ * therefore arrive at the hash of the next. That proves the log in between, and the program that replays it. If the hashes differ, either
+ * full backup may be the wrong one (diagnose-mismatch.ts).
  */
 import { createHash } from 'node:crypto';
 import { setImmediate } from 'node:timers/promises';
@@ -23,8 +23,8 @@ const CHUNK_BYTES = 1024 * 1024;
 
 export interface VerifyOptions extends Pick<RebuildOptions, 'timeline' | 'progress' | 'signal'> {
   /**
-   * True to start at the oldest full, and to rehearse the ancestors too unless `timeline` is given. By default the replay starts at the
-   * last full but one.
+   * True to start at the oldest full backup, and to verify the ancestor timelines too unless `timeline` is given. By default the replay
+   * starts at the second newest full backup.
    */
   readonly isWhole?: boolean;
 }
@@ -33,18 +33,18 @@ export interface Verified {
   readonly timeline: string;
   readonly from: Moment;
   readonly to: Moment;
-  /** Number of fulls that agree with each other. A single full has been compared with nothing. */
+  /** Number of full backups whose states agree. 1 means that no comparison was possible. */
   readonly fulls: number;
   readonly keys: number;
-  /** False if the bucket has refused the record of this rehearsal. */
+  /** False if the result could not be written to the bucket. */
   readonly isRecorded: boolean;
   readonly warnings: readonly string[];
 }
 
-/** Fulls that the log joins without a gap. */
+/** Consecutive full backups with no gap in the log between them. */
 interface Stretch {
   readonly fulls: readonly NamedFull[];
-  /** The last entry before the gap that ends the stretch. The last stretch has none. */
+  /** The last log index before the gap that follows these backups. Undefined if no gap follows. */
   readonly lastIndex?: number;
 }
 
@@ -52,7 +52,7 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   const listed = await restorable(archive, catalog, { ...options, evidence: 'listed' });
   if (listed.reading === undefined || listed.problem !== undefined) throw listed.problem;
   const { timeline, full } = listed.reading;
-  // The fulls from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
+  // The full backups from before encryption was turned on stay until retention deletes them, and no restore with a key uses them.
   const firstUsable = timeline.fulls.find(({ record }) => record !== undefined)?.index ?? 0;
   const plain = timeline.fulls.filter(({ index, problem }) => problem?.kind === 'plain' && index <= firstUsable);
   const problem = timeline.problems.find((one) => !plain.some((full) => full.problem === one));
@@ -60,7 +60,7 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   const usable = timeline.fulls.flatMap(({ name, record }) => (record === undefined ? [] : [{ ...record, name }]));
   const isWhole = options.isWhole === true;
   const warnings = isWhole ? beforeFirstFull(timeline) : [];
-  // A restore passes over suspect fulls, so it may start before the last two.
+  // A restore skips suspect full backups, so it may start before the last two.
   const start = Math.min(
     usable.length - 2,
     usable.findIndex(({ name }) => name === full.name),
@@ -71,8 +71,8 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   for (const stretch of stretches)
     rebuilt = await replay(archive, catalog, stretch, { ...options, timeline: timeline.id });
   const { moment: to, state, warnings: found } = rebuilt as Rebuilt;
-  const isRecorded = await record(archive, timeline.id, to, warnings);
-  // A full that gaps part from all others has been compared with nothing.
+  const isRecorded = await recordSuccess(archive, timeline.id, to, warnings);
+  // A full backup that gaps in the log separate from all others was not compared, and is not counted.
   const compared = stretches.flatMap(({ fulls }) => (fulls.length > 1 ? fulls : []));
   const { index, revision, timeMs } = (stretches[0] as Stretch).fulls[0] as NamedFull;
   const [from, keys] = [{ index, revision, timeMs }, state.store.keyCount];
@@ -87,7 +87,9 @@ export async function rehearse(archive: Archive, catalog: Catalog, options: Veri
   };
 }
 
-/** Returns undefined for a stretch that ends at its gap. */
+/**
+ * Replays the log from the first full backup, and compares the state with each later one. Returns undefined if the log ends at a known gap.
+ */
 async function replay(
   archive: Archive,
   catalog: Catalog,
@@ -112,7 +114,8 @@ async function replay(
   };
   const stops = { indexes: new Set(fulls.map(({ index }) => index)), visit };
   const start = { ...options, catalog, full: first.name, stops, checked: (one: CheckRecord) => void checks.push(one) };
-  // The replay goes on after a difference, because the check that explains it may come later. A wrong state may also derail the replay.
+  // The replay goes on after a difference, because the consistency check that explains it may come later. A wrong state may also make the
+  // replay fail.
   const rebuilt = await rebuild(archive, { kind: 'latest' }, start).catch(async (error: unknown) => {
     if (!(error instanceof ArchiveError)) throw error;
     await requireAgreement();
@@ -120,7 +123,7 @@ async function replay(
     return undefined;
   });
   await requireAgreement();
-  // A real restore starts at the newest full, so the files of the later fulls must be sound too.
+  // A real restore starts at the newest full backup, so the files of the later full backups must be intact too.
   for (const { name } of later) {
     const reading = await open(name);
     await readFull(
@@ -132,10 +135,12 @@ async function replay(
   return rebuilt;
 }
 
-/** Retention leaves no log file that ends before the oldest full. So such a file shows that a full is lost, or was never finished. */
+/**
+ * Warns of log files that end before the oldest full backup. Retention leaves none, so an older full backup is lost or was never finished.
+ */
 function beforeFirstFull({ fulls, runs }: Timeline): string[] {
   const index = fulls.find(isFinished)?.index ?? 0;
-  // A file that reaches past that full shows a loss only beside the rest of an older full.
+  // A log file that spans the oldest full backup is normal, unless remains of an older full backup exist too.
   const hasRest = (fulls[0]?.index ?? index) < index;
   const file = runs.find(({ firstFile }) => (hasRest ? firstFile.first : firstFile.last) < index)?.firstFile;
   if (file === undefined) return [];
@@ -147,8 +152,8 @@ function withoutFull(first: number, last: number): string {
 }
 
 /**
- * Splits the fulls at each gap that the cluster itself has left, after an outage of the bucket. A file after such a gap continues no other
- * file. Any other gap is a lost file, which the replay reports. A gap before the first full only gets the warning.
+ * Splits the full backups at each gap that the cluster itself has left, after an outage of the bucket. A file after such a gap links to no
+ * previous file. Any other gap is a lost file, which the replay reports. A gap before the first full backup only gets the warning.
  */
 async function stretchesOf(
   archive: Archive,
@@ -185,8 +190,13 @@ async function hashOf(state: StateMachine): Promise<string> {
   return hash.digest('hex');
 }
 
-/** A rehearsal also counts with credentials that may only read. */
-async function record(archive: Archive, timeline: string, reached: Moment, warnings: string[]): Promise<boolean> {
+/** Records the success in the bucket. A failure is only a warning, because verification must work with read-only credentials. */
+async function recordSuccess(
+  archive: Archive,
+  timeline: string,
+  reached: Moment,
+  warnings: string[],
+): Promise<boolean> {
   try {
     await archive.writeRehearsal(timeline, { ...reached, timeMs: Date.now() });
     return true;

@@ -1,4 +1,4 @@
-/** Verifies a backup: rehearses the restore of its timelines (rehearsal.ts), and notes the findings in the bucket. */
+/** Implements `backup verify`: tests the restore of each timeline (test-restore.ts), and flags damaged files in the bucket. */
 import { setImmediate } from 'node:timers/promises';
 import { ArchiveError, BucketError } from '../common/errors.js';
 import type { Moment } from '../common/moment.js';
@@ -18,11 +18,14 @@ const UNNOTED =
   'the bucket has refused a note of this, so restores and retention will not know: run the command again with credentials that may write';
 
 export interface VerifiedLine extends Verified {
-  /** The earlier timelines that were rehearsed too. */
+  /** Ids of the ancestor timelines that were verified too. */
   readonly ancestors: readonly string[];
 }
 
-/** Rejects with an ArchiveError that names the first bad file. A note in the bucket tells the leader, which takes a full if it needs one. */
+/**
+ * Rejects with an ArchiveError that names the first bad file. A damaged file is also flagged in the bucket, so that the leader takes a full
+ * backup if it needs one.
+ */
 export async function verify(archive: Archive, options: VerifyOptions = {}): Promise<VerifiedLine> {
   const catalog = await readCatalog(archive, options.signal);
   try {
@@ -64,7 +67,7 @@ async function verifyAncestor(
   const earlier = `the earlier timeline ${id}`;
   if (!fulls.some(isFinished))
     return { isVerified: false, warnings: [`${earlier} has no full backup, so none of its moments can be restored`] };
-  // A forced cluster goes on from its disk, which may have entries that were never uploaded.
+  // After `--force-new-cluster`, a cluster continues from its disk, which may have entries that were never uploaded.
   const forced = catalog.timelines.filter(
     (one) => one.record?.parent?.timeline === id && one.record.clusterId === record?.clusterId,
   );
@@ -93,7 +96,7 @@ async function verifyAncestor(
 }
 
 async function verifyOne(archive: Archive, catalog: Catalog, options: VerifyOptions): Promise<Verified> {
-  // Somebody may have mended the files since the last rehearsal.
+  // Files flagged as damaged are tried again, because somebody may have repaired them.
   const timelines = catalog.timelines.map((one) => ({ ...one, notes: { ...one.notes, bad: [] } }));
   const verified = await rehearse(archive, { ...catalog, timelines }, options).catch(async (error: unknown) => {
     if (!(error instanceof ArchiveError) || (await ifWritable(noteFailure(archive, catalog, options, error))))
@@ -117,7 +120,7 @@ function isBefore({ fulls }: Timeline, file: string, { index, timeMs }: Moment):
   return full.index < index || (full.index === index && (full.record?.timeMs ?? 0) < timeMs);
 }
 
-/** The rehearsal has stopped at its first finding, which may precede the files of the latest moment. Those are read too. */
+/** Flags damaged files in the bucket. Verification stops at its first error, so this also reads the files that the latest moment needs. */
 async function noteFailure(
   archive: Archive,
   catalog: Catalog,
@@ -133,7 +136,7 @@ async function noteFailure(
   const checkState = parsing(setImmediate);
   const { problem, reading } = await restorable(archive, catalog, { ...options, evidence: 'read', checkState });
   if (error.file === undefined && error.lastGood !== undefined) {
-    // Sound files have derailed the replay, so the cluster's state differed from that of the last full before.
+    // The files are intact, yet the replay gave a wrong revision. So the preceding full backup differs from the state that the cluster had.
     const { index } = error.lastGood;
     const full = reading?.timeline.fulls.findLast((one) => isUsable(one) && one.index <= index);
     if (full !== undefined) await noteSuspicion(archive, full, 'dispute');

@@ -11,7 +11,7 @@ export class Announcer {
   #problemMs = 0;
   #warning: string | undefined;
 
-  /** A problem has ended after `calmMs` without it, so that a bucket that fails every other request is reported once. */
+  /** A problem has ended after `recoveryMs` without it, so that a bucket that fails every other request is reported once. */
   constructor({ clock, trace }: { readonly clock: Clock; readonly trace: Tracer }, calmMs: number) {
     this.#clock = clock;
     this.#trace = trace;

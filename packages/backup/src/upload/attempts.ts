@@ -1,16 +1,19 @@
 /**
- * Runs the requests of one leadership, collects their problems, and ends them all with the leadership.
+ * Runs a leader's bucket requests, collects their errors, and cancels them all when the leadership ends.
  *
- * The archive's retry policy repeats each request that finds the bucket unavailable, and never gives up here. That leaves the errors that
- * need an operator, such as a missing permission, after which a whole step begins again.
+ * Retries have two levels. The archive retries single requests for as long as the bucket is unavailable. After an error that needs an
+ * operator, such as a missing permission, retry() runs the whole step again.
  */
 import { messageOf } from '@quorate/api/common';
 import type { Clock, EventLoop } from '@quorate/io';
-import { overdue, pauseAfter } from '../bucket/retrying-bucket.js';
+import { overdue, pauseAfter, type RetryPolicy } from '../bucket/retrying-bucket.js';
 import type { Archive } from '../format/archive.js';
 import type { UploadLimits } from './limits.js';
 
-const FOR_EVER = { patienceMs: Number.POSITIVE_INFINITY, firstContactMs: Number.POSITIVE_INFINITY };
+const FOR_EVER = {
+  patienceMs: Number.POSITIVE_INFINITY,
+  firstContactMs: Number.POSITIVE_INFINITY,
+} satisfies Partial<RetryPolicy>;
 
 type Request<Result> = (signal: AbortSignal) => Promise<Result>;
 
@@ -34,7 +37,7 @@ export class Attempts {
   readonly #member: AttemptsOwner;
   /** Functions that end the waits and the requests in progress. */
   readonly #cancels = new Set<(reason: Error) => void>();
-  /** The latest error of each request that is being repeated. */
+  /** The latest error of each request that is being retried. */
   readonly #problems = new Map<object, string>();
   #ended: Error | undefined;
 
@@ -58,7 +61,7 @@ export class Attempts {
     for (const cancel of this.#cancels) cancel(this.#ended);
   }
 
-  /** Returns an archive whose requests outlast a bucket that is unavailable. */
+  /** Returns an archive that retries each request for as long as the bucket is unavailable. */
   patient(archive: Archive, clock: Clock): Archive {
     return archive.retrying(
       { ...this.#member.limits, ...FOR_EVER },
@@ -89,7 +92,7 @@ export class Attempts {
     }
   }
 
-  /** Runs a step that may take `extraMs` longer than a small request. Rejects when the time is over, even if the step ignores its signal. */
+  /** Runs a step once, with a timeout of `limits.timeoutMs` plus `extraMs`. Rejects at the timeout even if the step ignores its signal. */
   once<Result>(step: Request<Result>, extraMs = 0): Promise<Result> {
     return this.#run(step, this.#member.limits.timeoutMs + extraMs);
   }
@@ -128,7 +131,7 @@ export class Attempts {
     return this.#until((resolve) => this.#after(forMs, resolve));
   }
 
-  /** Lets the member handle its inputs. */
+  /** Lets the member handle pending requests and messages. */
   breathe(): Promise<void> {
     return this.#until((resolve) => {
       this.#member.loop.soon(resolve);
@@ -136,7 +139,7 @@ export class Attempts {
     });
   }
 
-  /** `begin` returns a function that cleans up. */
+  /** Like `new Promise(begin)`, but rejects when end() is called. `begin` returns a clean-up function. */
   async #until<Result>(
     begin: (resolve: (result: Result) => void, reject: (reason: unknown) => void) => () => void,
     rejected?: (reason: unknown) => void,
@@ -166,7 +169,7 @@ type UploadTask = 'log' | 'full' | 'end-note' | 'clock-note' | 'suspect-note';
 type CheckTask = 'check' | 'check-ends' | 'check-ancestors' | 'destination';
 type Task = 'takeover' | UploadTask | CheckTask | 'retention';
 
-/** Runs the tasks of a leadership side by side, at most one of each kind. */
+/** Runs a leader's backup tasks concurrently, at most one of each kind. */
 export class Tasks {
   /** The error of a task that is pausing before it may start again. */
   fault: string | undefined;
@@ -191,7 +194,7 @@ export class Tasks {
     void this.#run(task, work);
   }
 
-  /** Never rejects. A task that fails, such as a full that was given up, may start again after a pause. */
+  /** Never rejects. A task that fails, such as a full backup that was given up, may start again after a pause. */
   async #run(task: Task, work: () => Promise<void>): Promise<void> {
     const { counts, limits } = this.#member;
     try {

@@ -1,8 +1,8 @@
 /**
- * Notes when this member applied the entries that are not uploaded yet. Every member does so, because any of them may have to upload these
- * entries as the next leader.
+ * Records when this member applied the entries that are not uploaded yet. Every member does so, because any of them may have to upload
+ * these entries as the next leader.
  *
- * The backlog looks at the state a few times a second, and never at single writes, so that it costs them nothing.
+ * The backlog polls the state a few times a second, so it adds no cost to each write.
  */
 
 import type { Replica } from '@quorate/core';
@@ -10,12 +10,14 @@ import type { Calendar, Clock } from '@quorate/io';
 import type { Moment } from '../common/moment.js';
 import type { UploadLimits } from './limits.js';
 
-/** Maximum number of marks. At this number every second mark is dropped, so that a bucket that is down for weeks cannot fill the heap. */
+/**
+ * Maximum number of time marks. At this number every second mark is dropped, so that a bucket that is down for weeks cannot fill the heap.
+ */
 const MARKS_MAX = 65_536;
 const SIGHTINGS_MAX = 1_024;
 const SECOND_MS = 1_000;
 
-/** Writes that the member was first seen to have applied at `atMs` on its clock. None of them is after `index`. */
+/** Writes up to `index` that await their upload. A poll first saw them at the monotonic time `atMs`. */
 interface Sighting {
   readonly atMs: number;
   index: number;
@@ -37,7 +39,7 @@ export class UploadBacklog {
   #markedBytes = 0;
   #sightings: Sighting[] = [];
   #content: readonly unknown[] = [];
-  /** No write up to this index waits for its upload. */
+  /** All writes up to this index are backed up. */
   #settledIndex = 0;
 
   constructor(source: Source, clocks: Clocks, limits: UploadLimits) {
@@ -46,15 +48,16 @@ export class UploadBacklog {
     this.#limits = limits;
   }
 
-  /** Looks for new writes. A log file ends at a mark, so many bytes call for one. */
+  /** Checks for new writes. A log file can end only at a time mark, so this also adds a mark after half a file's worth of bytes. */
   look(): void {
     this.#noteWrites();
     if (this.#source.window.appendedBytes - this.#markedBytes >= this.#limits.fileBytes / 2) this.mark();
   }
 
   /**
-   * Returns a mark for the last applied entry. Call this also before each date entry. The mark lies within the second that the log gives its
-   * writes, so that a time means the same in the backup as in the history, however late this member has applied them.
+   * Records and returns a time mark: the index, revision and time of the last applied entry. Call this also before each timestamp entry.
+   * The time is clamped to the second that the log gives the writes, so backup and store history agree however late this member applied
+   * them.
    */
   mark(): Moment {
     const { appliedIndex: index, store } = this.#source.state;
@@ -70,17 +73,17 @@ export class UploadBacklog {
     return this.#last;
   }
 
-  /** Returns the marks after the index `after`, up to `last`. */
+  /** Returns the time marks after the index `after`, up to `last`. */
   marksWithin(after: number, last: Moment): readonly Moment[] {
     return [...this.#marks.filter(({ index }) => index > after && index < last.index), last];
   }
 
-  /** Whether the entries after `index` hold more than renewals of leases and time stamps. */
+  /** Whether the entries after `index` hold more than renewals of leases and timestamps. */
   hasWritesAfter(index: number): boolean {
     return (this.#sightings.at(-1)?.index ?? 0) > index;
   }
 
-  /** Forgets the marks up to `index`. */
+  /** Forgets the time marks up to `index`. */
   dropMarks(index: number): void {
     const kept = this.#marks.findIndex((mark) => mark.index > index);
     this.#marks.splice(0, kept === -1 ? this.#marks.length : kept);
@@ -111,7 +114,9 @@ export class UploadBacklog {
   }
 }
 
-/** Values of which at least one changes with every write, and none with a renewal or a time stamp. The objects are replaced at each change. */
+/**
+ * Returns values of which at least one changes with every write, and none with a lease renewal or a timestamp. Objects compare by identity.
+ */
 function contentOf({ state: { store, directory }, counters }: Source): readonly unknown[] {
   const { revision, compactRevision, leaseCount, auth, clusterVersion } = store;
   const cluster = [clusterVersion, directory.list(), directory.timeline, JSON.stringify(store.alarms())];

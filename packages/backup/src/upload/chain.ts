@@ -1,8 +1,8 @@
 /**
- * The job of uploading. A restore needs a *chain*: a full, and log files that follow it without a gap. This job extends the chain, and begins
- * a new one with a full when it breaks. Log files and fulls go up side by side, so that a large full delays no write.
+ * Maintains the backup chain that a restore needs: a full backup, and log files that follow it without a gap. A broken chain is restarted
+ * with a new full backup. Both kinds of upload run concurrently, so that a large full backup delays no log file.
  *
- * A put also succeeds in an emptied bucket or a bare mount point. So a file counts only once the file before it has been seen again [U2].
+ * A put also succeeds in an emptied bucket or a bare mount point. So a file counts as uploaded only if the previous one still exists [U2].
  */
 import { doneName, partName } from '../format/names.js';
 import type { FullRecord, TimelineRecord } from '../format/records.js';
@@ -12,30 +12,39 @@ import { uploadFull } from './full-upload.js';
 import { gapAfter, LogUpload } from './log-upload.js';
 import type { Accepted, Resumption } from './takeover.js';
 
-/** The full at the start of the chain. */
+/** The full backup at the start of the chain. */
 export interface Base {
   readonly full: FullRecord;
-  /** The value of `log.bytes` at the full. It is negative if earlier leaders have uploaded log after the full. */
+  /**
+   * The value of the upload counter `log.bytes` at the full backup. It is negative if earlier leaders uploaded log files after that backup.
+   */
   readonly logBytes: number;
-  /** True if the full has another key, or its state is suspect. */
+  /** True if the full backup should be replaced, because it has another encryption key or its state may be wrong. */
   readonly isOutdated: boolean;
 }
 
 interface Broken {
-  /** Reading of the clock when the chain broke. */
+  /** Monotonic time since which the latest writes cannot be restored. */
   readonly sinceMs: number;
-  /** The last date in the bucket, which the next full must not precede. */
+  /** The latest timestamp in the bucket, which the next full backup must not precede. */
   readonly timeMsMin: number;
 }
 
 export type ChainState =
-  /** The log continues an earlier leader's. Its full is taken on trust until the first bucket check, so that no write waits for a listing. */
+  /**
+   * The log continues an earlier leader's. A full backup is assumed to exist until the first bucket check, so no upload waits for a
+   * listing.
+   */
   | { readonly kind: 'unchecked'; readonly log: LogUpload }
-  /** This leader has seen or made the full. Only this state is reported as `ok`. */
+  /** This leader has seen or made the full backup. Only this state is reported as `ok`. */
   | ({ readonly kind: 'restorable'; readonly log: LogUpload } & Base)
-  /** No full leads to the log's end, so log files do not count as uploaded. Without a log, the next full begins one. */
+  /**
+   * No full backup connects to the log's end, so log files do not count as uploaded. If `log` is undefined, the next full backup starts it.
+   */
   | ({ readonly kind: 'needs-full'; readonly log: LogUpload | undefined } & Broken)
-  /** A file has vanished. Another disk may have been mounted, with a copy's files, so nothing is uploaded before a bucket check. */
+  /**
+   * A file has vanished. Another disk may have been mounted, with a cloned cluster's files, so nothing is uploaded before a bucket check.
+   */
   | ({ readonly kind: 'files-lost'; readonly log: undefined } & Broken);
 
 /** A file, and the last entry that it holds. */
@@ -46,11 +55,11 @@ interface Link {
 
 export class Chain {
   readonly timeline: TimelineRecord;
-  /** The timeline's last index in the bucket at the takeover. */
+  /** The timeline's last index in the bucket when this leader took over. */
   readonly foundIndex: number;
   readonly #context: LeaderContext;
   #state: ChainState;
-  /** Reading of the clock at the takeover, or this leader's last full. It bounds the age of a full whose date lies in the future. */
+  /** Monotonic time of this leader's last full backup, or of its start. It gives an age to a backup whose timestamp lies in the future. */
   #fullMs: number;
   #begunFullIndex = 0;
 
@@ -85,10 +94,12 @@ export class Chain {
     return 'sinceMs' in this.#state ? this.#state.sinceMs : undefined;
   }
 
+  /** Whether all of this leader's entries can be restored. */
   get isComplete(): boolean {
     return this.#state.kind === 'restorable' && this.#state.log.end.index >= this.#lastIndex;
   }
 
+  /** Whether nothing more can be uploaded, even if entries are missing. */
   get isFinished(): boolean {
     const { tasks } = this.#context;
     if (this.brokenSinceMs === undefined) return this.isComplete && !tasks.isRunning('log');
@@ -107,7 +118,10 @@ export class Chain {
     this.#context.report.dates.lastFullMs = base.full.timeMs;
   }
 
-  /** `log` is the log that goes on meanwhile. `gap` says why some revisions cannot be restored, if that is so. */
+  /**
+   * Requests a new full backup. `log`, if given, keeps uploading meanwhile. `gap` says why some revisions cannot be restored, if that is
+   * so.
+   */
   requireFull(log: LogUpload | undefined, gap?: string): void {
     this.#state = { kind: 'needs-full', log, ...this.#broken };
     this.#reportGap(gap);
@@ -128,14 +142,14 @@ export class Chain {
     return Math.max(state.log?.end.timeMs ?? 0, 'timeMsMin' in state ? state.timeMsMin : 0);
   }
 
-  /** The warning lasts until the next full. */
+  /** Counts a gap in the backup, and warns of it until the next full backup. */
   #reportGap(gap: string | undefined): void {
     if (gap === undefined) return;
     this.#context.counts.gaps += 1;
     this.#context.report.warn('gap', `${gap}; the revisions up to the next full backup cannot be restored`);
   }
 
-  /** `writer` has written a file that reaches `index`. */
+  /** Reports the entries up to `index` as uploaded. `writer` is the writer id of the file that reaches that index. */
   #advance(index: number, writer: string): void {
     const { report, backlog, replica } = this.#context;
     invariant(index <= replica.state.appliedIndex, `[U2] entry ${index} counts as uploaded, but is not applied`);
@@ -144,7 +158,7 @@ export class Chain {
     backlog.settle(index);
   }
 
-  // ---- log files and fulls ---------------------------------------------------------------------------------------
+  // ---- log files and full backups --------------------------------------------------------------------------------
 
   async #uploadLog(log: LogUpload): Promise<void> {
     const { leadership, report } = this.#context;
@@ -157,7 +171,7 @@ export class Chain {
       this.#advance(log.end.index, leadership.writers[0]);
   }
 
-  /** A member whose state may be wrong still has the right log, but its full would hand the fault on to every restore [U4]. */
+  /** A member whose state may be wrong still has the right log, but its full backup would hand the fault on to every restore [U4]. */
   get #mayTakeFull(): boolean {
     return this.#context.leadership.last === undefined && !this.#context.replica.quarantine.isStateSuspect;
   }
@@ -169,7 +183,7 @@ export class Chain {
     if (state.kind !== 'restorable') return state.kind === 'needs-full';
     if (leadership.isHurried) return false;
     const { full, log, logBytes, isOutdated } = state;
-    // The earlier leader that made the full may be the member that differs.
+    // After a failed consistency check, an earlier leader's full backup is replaced too, because that leader may be the corrupt member.
     if (isOutdated || (leadership.difference !== undefined && !leadership.writers.includes(full.writer))) return true;
     const { store, appliedIndex } = replica.state;
     const isHeavy = log.bytes - logBytes > Math.max(limits.fullLogBytesMin, store.streamBytes);
@@ -181,7 +195,7 @@ export class Chain {
     const { backlog, calendar, clock, trace, report } = this.#context;
     const { id } = this.timeline;
     const mark = backlog.mark();
-    // The mark has the date of the last write, which may be long ago.
+    // The full backup gets the current time, because `mark` has that of the last write, which may be long ago.
     const moment = { ...mark, timeMs: Math.max(Math.floor(calendar.dateMs()), mark.timeMs, this.#lastTimeMs) };
     const log = this.#state.log ?? new LogUpload(this.#context, id, moment);
     if (this.#state.log === undefined) this.requireFull(log);
@@ -200,12 +214,16 @@ export class Chain {
       report.warn('gap', undefined);
       this.#advance(Math.max(index, log.end.index), index >= log.end.index ? writer : leadership.writer);
     } else if (report.uploadedIndex > 0 && index > report.uploadedIndex) {
-      // The log broke during the upload. The full still restores its own moment, unless files were lost, which resets the index.
+      // The log got a gap during the upload. The full backup alone is still restorable, unless files were lost, which set `uploadedIndex`
+      // to 0.
       this.#advance(index, writer);
     }
   }
 
-  /** An idle cluster may need a second full at one index. That full gets a new writer id, because a name is never used twice [U4]. */
+  /**
+   * An idle cluster may need a second full backup at one index. That full backup gets a new writer id, because a file name is never used
+   * twice [U4].
+   */
   #writerOfFull(index: number): string {
     const { archive, leadership } = this.#context;
     const isRepeated = index === this.#begunFullIndex;
@@ -222,7 +240,10 @@ export class Chain {
     return this.#confirm(this.#lastLink);
   }
 
-  /** Looks for the full too: `rm -r` deletes the files that it has listed, so in a busy cluster it takes the full and spares the last file. */
+  /**
+   * Checks that the last file and the full backup both exist. `rm -r` deletes only the files that it has listed, so in a busy cluster it
+   * removes the full backup and misses the last file.
+   */
   async confirmBothEnds(): Promise<void> {
     const [first, last] = [this.#firstLink, this.#lastLink];
     await this.#confirm(last);
@@ -246,7 +267,7 @@ export class Chain {
     const { log } = this.#state;
     if (link === undefined || log === undefined) return;
     if (await attempts.repeated((signal) => archive.bucket.has(link.name, signal))) return;
-    // A later full may have been finished meanwhile, after which retention may delete the file.
+    // A later full backup may have been finished meanwhile, after which retention may delete the file.
     if (this.#state.log === log && (this.#firstLink?.index ?? 0) <= link.index) this.#loseFile(link.name);
   }
 }

@@ -1,4 +1,4 @@
-/** The things that the parts of the uploader share. */
+/** The dependencies and state that the uploader's jobs share. */
 
 import type { CheckRecord, Replica } from '@quorate/core';
 import type { Calendar, Clock, EventLoop, Network, Platform, Tracer } from '@quorate/io';
@@ -26,18 +26,18 @@ export interface UploadSeams {
   readonly trace: Tracer;
 }
 
-/** The member's start. */
+/** The member's state when its process started, and the problems with the backup's location that it has found since. */
 export interface MemberStart {
-  /** The applied index, which is where a copy of the data directory has most likely left the timeline. */
+  /** The applied index at the start. If the data directory is a clone, its history most likely diverges from the original's here. */
   readonly index: number;
   readonly timeline: string | undefined;
-  /** The date at which the member found no trace of the cluster's timeline in the prefix. */
+  /** Wall-clock time at which the member found the cluster's timeline missing from the bucket. */
   missedMs?: number | undefined;
-  /** True once the member has found the timeline shorter than a leader had left it. */
+  /** True once the member has found that the bucket lacks entries which a leader had reported as uploaded. */
   wasShort?: boolean;
 }
 
-/** The context of a member. */
+/** The uploader's dependencies and state that outlast changes of leader. */
 export interface MemberContext extends UploadSeams {
   readonly replica: Replica;
   readonly ids: DirectoryIds;
@@ -56,8 +56,8 @@ export interface MemberContext extends UploadSeams {
 }
 
 /**
- * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to lead. The notes of
- * earlier leaders stand in for a member that has not been heard.
+ * Returns the longest `keepMs` of all members, so that a member with a shorter one deletes nothing when it happens to lead. For a member
+ * that has not sent its setting, the values that earlier leaders recorded in the bucket count.
  */
 export function longestKeepOf({ limits, replica, keeps }: MemberContext, notes: readonly EndNote[]): number {
   return Math.max(limits.keepMs, ...replica.peers.map(({ id }) => keeps.get(id) ?? longestKeepMs(notes)));
@@ -65,30 +65,34 @@ export function longestKeepOf({ limits, replica, keeps }: MemberContext, notes: 
 
 export interface OwnLeadership {
   readonly term: number;
-  /** An index of this term. Earlier leaders have uploaded only entries before it [U1]. */
+  /** A log index in this leader's term. Earlier leaders have uploaded only entries before it [U1]. */
   readonly firstIndex: number;
-  /** The random ids in the names of this leadership's files. The first is the usual one. */
+  /**
+   * The random writer ids in the names of this leader's files. Ids after the first serve only to repeat a full backup at the same index.
+   */
   readonly writers: [string, ...string[]];
-  /** True once the member is about to stop, or is deposed. */
+  /** True once the member is about to stop, or is deposed. The remaining entries are then uploaded without delay. */
   isHurried: boolean;
   /** The last entry of this leadership, once it is over. */
   last: Moment | undefined;
-  /** The latest check that has found members to differ. A repair or the next check takes it out of the member directory. */
+  /**
+   * The latest consistency check in which members differed. It is kept here, since a repair or the next check clears the replicated result.
+   */
   difference?: CheckRecord;
 }
 
-/** The context of one leadership. */
+/** The uploader's dependencies and state for one term as leader. */
 export interface LeaderContext extends MemberContext {
   readonly attempts: Attempts;
   readonly tasks: Tasks;
   readonly leadership: OwnLeadership;
   readonly report: Report;
-  /** Asks for a bucket check before its time. */
+  /** Schedules the periodic check of the bucket to run now. */
   checkSoon(): void;
-  /** Reports that a copy of the cluster has written to the timeline, which ends all jobs. */
+  /** Reports that a cluster on cloned disks has written to the timeline, which ends all jobs. */
   foundCopy(timeline: TimelineRecord): void;
-  /** Puts a file, and repeats that until it succeeds. */
+  /** Uploads a file, and retries until that succeeds. */
   put(file: SealedFile): Promise<void>;
-  /** Notes the verdicts of checks among entries that are about to be uploaded. */
+  /** Flags the full backups of members that differ, according to the consistency checks among `entries`. Call it before uploading them. */
   noteVerdicts(timeline: string, entries: readonly Entry[]): Promise<void>;
 }

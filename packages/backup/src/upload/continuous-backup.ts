@@ -22,13 +22,13 @@ import { decodeProgress, type ProgressMessage, type UploadProgress } from './pro
 import { Uploader } from './uploader.js';
 
 const BUSY_LOOKS = 4;
-/** Looks per `lookMs` while a leader waits for its first entry or its timeline, or while the member stops. */
+/** Polls per `pollMs` while a new leader waits for its first entry or its timeline to commit, or while the member stops. */
 const EAGER_LOOKS = 50;
 const SILENT_PERIODS_MAX = 3;
 const UNRESTORED =
   'nothing was restored, because the prefix held no backup, and the cluster began empty: unless this is its first start, see ' +
   'docs/operating/emergencies/everything-lost.md';
-/** Milliseconds for which the status repeats that warning, which a first start gets too. */
+/** Milliseconds for which the status warns that nothing was restored. The warning expires, because a cluster's first start gets it too. */
 const UNRESTORED_MS = 3_600_000;
 const OUT_OF_TIME = 'the shutdown timeout has passed';
 const NO_MAJORITY = 'only a leader with a majority can continue the backup';
@@ -52,20 +52,20 @@ export class ContinuousBackup {
   readonly #announcer: Announcer;
   readonly #unrestoredUntilMs: number;
   #uploader: Uploader | undefined;
-  /** The timeline of `#uploader` and of `#known`. */
+  /** Id of the timeline to which `#uploader` and `#lastProgress` refer. */
   #timeline: string | undefined;
   /** The term in which this member leads. A member that is stopping, or has no successor, keeps its last one. */
   #term: number | undefined;
-  /** The latest progress of a leader with this member's destination. */
+  /** The latest progress reported by a leader that has the same backup URL as this member. */
   #known: UploadProgress | undefined;
   /** The latest message of the present leader. */
   #heard: ProgressMessage | undefined;
-  /** Reading of the clock at that message, or when the leader became known. */
+  /** Monotonic time of the leader's latest message, or of the last change of leader. */
   #heardMs: number;
   #sent = { text: '', atMs: Number.NEGATIVE_INFINITY };
-  /** Reading of the clock when this member last told the present leader its `keepMs`. */
+  /** Monotonic time when this member last sent the present leader its `keepMs`. */
   #repliedMs = Number.NEGATIVE_INFINITY;
-  /** Reading of the clock when the progress was last noted in the data directory. */
+  /** Monotonic time when the progress was last saved in the data directory. */
   #notedMs = Number.NEGATIVE_INFINITY;
   #lookedIndex = 0;
   #isStopping = false;
@@ -114,7 +114,7 @@ export class ContinuousBackup {
       if (replica.raft.term !== this.#term) this.#dropUploader();
       this.#term = replica.raft.term;
     } else if ((this.#isStopping || leader === NO_MEMBER) && this.#mayUpload) {
-      // A leader that has lost its majority may have no successor, as when the members are stopped one by one.
+      // A deposed leader still uploads its own entries, because it may get no successor, as when the members are stopped one by one.
       this.#currentUploader().endAt(backlog.mark());
     } else {
       this.#resign();
@@ -127,7 +127,9 @@ export class ContinuousBackup {
     this.#term = undefined;
   }
 
-  /** Takes another member's message. Content that this release cannot read is ignored, because the connection also carries Raft. */
+  /**
+   * Handles another member's progress message. Content that this release cannot read is ignored, because the connection also carries Raft.
+   */
   receive(from: MemberId, frame: Uint8Array): void {
     const { replica, clock, backlog, keeps, limits } = this.#context;
     const message = decodeProgress(frame.subarray(1));
@@ -153,7 +155,8 @@ export class ContinuousBackup {
     const { backlog, counts, clock } = this.#context;
     const progress = this.#progress;
     const { state, problem, writer, uploadedIndex, lastUploadMs, lastFullMs, earliestMs, verifiedMs } = progress;
-    // A former leader keeps warning of an empty or older backup. Its uploads have made that backup look current to the next leader.
+    // A former leader keeps warning that it found the bucket empty or stale. The next leader cannot notice, because uploads have filled it
+    // since.
     const own = this.#uploader === undefined && destinationWarning(this.#context, earliestMs);
     const isNew = own && progress.warning?.includes(own) !== true;
     const warnings = [progress.warning, isNew && own, clock.nowMs() < this.#unrestoredUntilMs && UNRESTORED];
@@ -175,7 +178,7 @@ export class ContinuousBackup {
     };
   }
 
-  /** See Uploader.confirmedIndex. */
+  /** The uploaded index, or 0 unless this member leads and has confirmed that the backup is restorable. */
   get confirmedIndex(): number {
     return this.#uploader?.confirmedIndex ?? 0;
   }
@@ -208,7 +211,7 @@ export class ContinuousBackup {
     this.#finished?.();
   }
 
-  // ---- looks -----------------------------------------------------------------------------------------------------
+  // ---- polling ---------------------------------------------------------------------------------------------------
 
   #lookSoon(): void {
     if (!this.#isOver) this.#timer.start(0);
@@ -227,19 +230,19 @@ export class ContinuousBackup {
       if (isDeposed && uploader.isFinished && uploader.isComplete) this.#resign();
     }
     const progress = this.#progress;
-    // Without a timeline the backup begins with a full, and needs no earlier entry.
+    // A cluster without a timeline has no backup yet. It will start with a full backup, so no applied entry needs to be kept.
     const logIndex = this.#timeline === undefined ? replica.state.appliedIndex : progress.logIndex;
     replica.window.neededFrom = logIndex;
     backlog.dropMarks(logIndex);
     if (this.#uploader !== undefined) this.#send(progress);
-    // A follower leaves the leader's findings to the leader's log.
+    // A follower logs only the problems that it has found itself. The leader logs its own.
     this.#announcer.look(this.#uploader === undefined ? (this.#ownFinding ?? NOTHING) : progress);
     this.#note(progress, (this.#uploader?.isFinished ?? !this.#awaitsOwnEntries) ? this.#finished : undefined);
     this.#timer.start(this.#pauseMs(progress));
     this.#lookedIndex = replica.state.appliedIndex;
   }
 
-  /** Notes the progress from time to time, and before `finished` is called. */
+  /** Saves the progress in the data directory from time to time, and before `finished` is called. */
   #note({ timeline, uploadedIndex, writer }: UploadProgress, finished: (() => void) | undefined): void {
     const { lastSeen, clock, limits } = this.#context;
     if (lastSeen === undefined) return finished?.();
@@ -304,7 +307,7 @@ export class ContinuousBackup {
     return this.#uploader?.progress ?? { ...(this.#known ?? NOTHING), ...this.#ownFinding };
   }
 
-  /** A reason that only this member can see why its backup is not made as it expects. */
+  /** A problem that this member detects itself: the cluster version is too low, or the leader is silent or has other backup settings. */
   get #ownFinding(): Pick<UploadProgress, 'state' | 'problem' | 'warning'> | undefined {
     const { replica, clock, limits, archive } = this.#context;
     const { state, raft } = replica;
@@ -312,7 +315,7 @@ export class ContinuousBackup {
     const { clusterVersion } = state.store;
     if (clusterVersion < SINCE.continuousBackup) {
       const problem = `backups need cluster version ${SINCE.continuousBackup}, and the cluster is at ${clusterVersion}: upgrade all members, and remove a limit on the version`;
-      // A new cluster raises its version within moments.
+      // A new cluster raises its version within moments, so the initial version is reported only after a delay.
       return isSilent || clusterVersion > INITIAL_CLUSTER_VERSION ? { state: 'waiting', problem } : undefined;
     }
     const leader = state.directory.get(raft.leader)?.name;

@@ -12,8 +12,8 @@ import { holdsUpload, type Upload } from '../read/ownership.js';
 import type { LeaderContext, MemberContext } from './context.js';
 
 /**
- * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or a force, those are the entries of the
- * timeline that the cluster has left. ensureRecord() handles a timeline of which there is no trace.
+ * Checks that the bucket has the entries that this member knows to be uploaded. After a restore or `--force-new-cluster`, those are the
+ * entries of the timeline that the cluster has left. ensureRecord() handles a timeline that is missing altogether.
  */
 export async function checkForOlderBackup(context: LeaderContext): Promise<void> {
   const { replica, archive, attempts, lastSeen, report, start } = context;
@@ -30,9 +30,9 @@ export async function checkForOlderBackup(context: LeaderContext): Promise<void>
 
 export class Destination {
   readonly #context: LeaderContext;
-  /** The cluster version at which the directory's generation was last published, or 0 to look again. */
+  /** The cluster version at which the backup directory's generation number was last published. 0 makes the next poll check it again. */
   #publishedVersion = 0;
-  /** The highest upload of an earlier leader that a follower has saved. A leader with a new disk has saved none itself. */
+  /** The highest upload by an earlier leader that a follower has reported. A leader with a new disk has no such record of its own. */
   #heard: Upload | undefined;
   #checkedIndex = 0;
 
@@ -46,7 +46,7 @@ export class Destination {
     if (isEarlier && saved.index > (this.#heard?.index ?? 0)) this.#heard = saved;
   }
 
-  /** `foundIndex` is the timeline's last index at the takeover. */
+  /** Starts the checks that are due. `foundIndex` is the timeline's last index in the bucket when this leader took over. */
   poll(foundIndex: number): void {
     const { tasks, replica } = this.#context;
     const heard = this.#heard;
@@ -58,7 +58,8 @@ export class Destination {
 
   listed({ earliest }: Timeline): void {
     const { start, report } = this.#context;
-    // Files from before the backup was missed show that its disk is back. The warning must not return when retention deletes them.
+    // Files from before the backup went missing show that its disk is mounted again. The warning ends for good, as retention will delete
+    // them.
     if ((earliest?.timeMs ?? Infinity) < (start.missedMs ?? 0)) start.missedMs = undefined;
     report.warn('destination', destinationWarning(this.#context));
     this.#publishedVersion = 0;
@@ -69,7 +70,7 @@ export class Destination {
     this.#checkedIndex = heard.index;
     start.wasShort ||= await attempts.repeated(async (signal) => {
       if (await holdsUpload(archive, heard, signal)) return false;
-      // A timeline of which there was no trace has its own warning, which ends when the files are back.
+      // A timeline that was missing altogether has its own warning, which ends when the files are back.
       if (foundIndex === 0) return start.missedMs === undefined;
       // Retention may have deleted the file while the follower was down.
       const oldest = (await listFulls(archive, heard.timeline, signal)).find(isFinished);
@@ -78,7 +79,10 @@ export class Destination {
     report.warn('destination', destinationWarning(this.#context));
   }
 
-  /** Raises the generation of a `file://` directory and tells all members, which then refuse every other directory at that URL. */
+  /**
+   * Raises the generation number stored in a `file://` directory, and replicates it. All members then refuse any other directory at that
+   * URL.
+   */
   async #publishGeneration(): Promise<void> {
     const { replica, archive, attempts, lastSeen, destination: url } = this.#context;
     this.#publishedVersion = replica.state.store.clusterVersion;
@@ -92,7 +96,7 @@ export class Destination {
   }
 }
 
-/** Returns a warning if the member has found an older backup, or while the prefix has nothing from before it missed its timeline there. */
+/** Returns a warning if the member has found the backup stale, or has found it missing and the older files have not come back. */
 export function destinationWarning({ start, replica, ids }: MemberContext, earliestMs?: number): string | undefined {
   const { missedMs, wasShort } = start;
   const name = replica.state.directory.get(ids.memberId)?.name ?? 'this member';

@@ -1,9 +1,9 @@
 /**
- * Uploads a full: the state at one index, in the format of a snapshot file. The state is frozen and serialised in slices, while the member
- * goes on serving.
+ * Uploads a full backup: the state at one index, in the format of a snapshot file. The state is frozen and serialised in slices, while the
+ * member goes on serving.
  *
- * Unlike a backup that a client downloads, a full keeps the cluster's key for tokens. A rehearsal replays the log from one full to the next
- * and compares hashes, so a full must be the exact state.
+ * Unlike a backup that a client downloads, a full backup keeps the cluster's key for tokens. `backup verify` replays the log from one full
+ * backup to the next and compares hashes, so a full backup must be the exact state.
  */
 import { createHash } from 'node:crypto';
 import { type FrozenState, SNAPSHOT_SLICE_BYTES } from '@quorate/core';
@@ -14,12 +14,14 @@ import type { FullRecord, LeadershipRecord, PartRecord, TimelineRecord } from '.
 import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 
-/** Milliseconds between two slices. A slice takes about one, so requests keep most of the member's time. */
+/**
+ * Milliseconds to pause after serialising each slice of the state. A slice takes about 1 ms, so requests keep most of the member's time.
+ */
 const SLICE_PAUSE_MS = 3;
 
 /**
- * Uploads the present state, whose mark is `moment`. Rejects if the full is given up, because its view held too much memory or
- * the state has become suspect. `done` comes last, so readers ignore an unfinished full [U4], and retention removes its parts.
+ * Uploads the current state, which is at `moment`. Rejects if the frozen state holds too much memory, or the member's state becomes
+ * suspect. The manifest comes last, so restores ignore an unfinished backup [U4], and retention removes its parts.
  */
 export async function uploadFull(
   context: LeaderContext,
@@ -45,7 +47,7 @@ export async function uploadFull(
   }
 }
 
-/** Returns the hash of the state, or undefined if the store has aborted the view. */
+/** Writes the state to `parts`, and returns its hash. Returns undefined if the store has dropped the frozen state to free memory. */
 async function serialise(
   { platform, ids, attempts }: LeaderContext,
   state: FrozenState,

@@ -11,7 +11,10 @@ import type { Upload } from '../read/ownership.js';
 const FILE = 'backup-place';
 
 export interface Seen {
-  /** Stands in for the replicated generation below cluster version 7, and after a restore. 0 says only that the directory was used. */
+  /**
+   * The backup directory's generation number, for when the replicated one is missing: below cluster version 7, and after a restore. 0 says
+   * only that the directory was used.
+   */
   readonly generation?: number | undefined;
   readonly timeline?: string | undefined;
   readonly uploadedIndex?: number | undefined;

@@ -12,23 +12,26 @@ export interface UploadLimits extends Omit<RetryPolicy, 'patienceMs' | 'firstCon
   readonly intervalMs: number;
   /** Milliseconds for which every revision stays restorable. */
   readonly keepMs: number;
-  /** Milliseconds between two looks at an idle member. A busy member is looked at four times as often. */
+  /** Milliseconds between two polls for new entries while the member is idle. A busy member polls four times as often. */
   readonly lookMs: number;
-  /** Milliseconds between the requests that can wait: uploads of mere renewals and time stamps, notes, checks, and retention after a failure. */
+  /**
+   * Milliseconds between low-priority requests: uploads of mere lease renewals and timestamps, marker files, quick checks, and retention
+   * after a failure.
+   */
   readonly slowPeriodMs: number;
-  /** Bytes of entries at which a log file is uploaded before its time. */
+  /** Bytes of entries at which a log file is uploaded without waiting for the interval. */
   readonly fileBytes: number;
-  /** Size of a part of a full. */
+  /** Size of a part of a full backup. */
   readonly partBytes: number;
-  /** Age in milliseconds at which a full is followed by the next. */
+  /** Age in milliseconds at which a full backup is followed by the next. */
   readonly fullMs: number;
-  /** Bytes of log below which its size causes no full, however small the state is. */
+  /** A new full backup is taken once the log since the last one exceeds both the state's size and this many bytes. */
   readonly fullLogBytesMin: number;
   /** Milliseconds between two checks of the bucket. */
   readonly bucketCheckMs: number;
   /** Milliseconds between two listings of a prefix that belongs to another cluster. */
   readonly refusedMs: number;
-  /** Longest silence in milliseconds of a leader that uploads. Followers wait three times as long before they complain. */
+  /** Maximum milliseconds between the leader's progress messages. Followers report a failure after three times as long. */
   readonly progressMs: number;
 }
 

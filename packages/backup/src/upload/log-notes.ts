@@ -1,4 +1,4 @@
-/** Writes the notes that tell a reader what the log files cannot: where the log ends, and which of its dates are wrong. */
+/** Writes the marker files (notes) from which a restore learns where the log ends, and which of its timestamps are wrong. */
 
 import { AHEAD_MS_MAX } from '@quorate/core';
 import type { Archive } from '../format/archive.js';
@@ -9,16 +9,16 @@ import { type LeaderContext, longestKeepOf } from './context.js';
 
 export class LogNotes {
   readonly #context: LeaderContext;
-  /** An archive that repeats no request. An `end` note is not worth holding up a member that stops. */
+  /** An archive without retries. Recording the log's end is not worth delaying a shutdown. */
   readonly #impatient: Archive;
   readonly #chain: Chain;
-  /** The `end` notes in the bucket, as far as they are known. */
+  /** The known marker files in the bucket that record the log's end. */
   #ends: readonly EndNote[] = [];
   #tried = { index: -1, atMs: Number.NEGATIVE_INFINITY, isLast: false };
   #notedIndex = -1;
-  /** The latest date in the future that has been noted. */
+  /** The latest future timestamp that has been recorded in the bucket as wrong. */
   #futureMs = 0;
-  /** The times that this timeline shares with its parent, until they are noted. */
+  /** The time range that both this timeline and its parent cover, until it is recorded in the bucket. */
   #overlap: ClockNote | undefined;
 
   constructor(context: LeaderContext, impatient: Archive, chain: Chain) {
@@ -42,7 +42,9 @@ export class LogNotes {
     this.#ends = notes.ends;
   }
 
-  /** A cluster that is restored on a machine whose clock is behind begins before its parent's last write. Those times then name two states. */
+  /**
+   * Detects ambiguous times: a cluster restored on a machine whose clock is behind seems to begin before its parent timeline's last write.
+   */
   listedParent({ timelines }: Catalog, parent: Timeline | undefined): void {
     const own = this.#chain.timeline;
     const [fromMs, untilMs] = [own.timeMs, parent?.latest?.timeMs ?? 0];
@@ -60,8 +62,8 @@ export class LogNotes {
   }
 
   /**
-   * A running leader notes the end that the log had one period earlier. A replica of the bucket gets its files in any order, and would
-   * otherwise have a note before the files that it names.
+   * Records the log's end in the bucket. Unless it is stopping, the leader records the end of one period ago: a replicated bucket receives
+   * files in any order, and could otherwise get this note before the log files that it refers to.
    */
   async #writeEnd(): Promise<void> {
     const { attempts, clock, leadership, report } = this.#context;
@@ -77,15 +79,16 @@ export class LogNotes {
       this.#ends = [note];
       for (const one of older) await attempts.once((signal) => deleteEnd(this.#impatient, id, one, signal));
     } catch {
-      // The next note replaces this one. The log's own uploads report a failing bucket, and a bucket may lock its files.
+      // Errors are ignored: the next period tries again, log uploads already report an outage, and a bucket may forbid deletions.
     }
   }
 
   get #dueClockNote(): ClockNote | undefined {
     const nowMs = this.#context.calendar.dateMs();
-    // While the parent's dates lie in the future, the parent's clock may be the wrong one.
+    // A time range shared with the parent timeline is recorded only once it is past. Until then, the parent's clock may be the wrong one.
     if (this.#overlap !== undefined && this.#overlap.untilMs < nowMs) return this.#overlap;
-    // A clock was a day ahead, so all writes get tomorrow's date. From tomorrow on, only a note shows that they are older.
+    // If a clock was a day ahead, all later writes get tomorrow's timestamp. That must be recorded now, because tomorrow it looks
+    // plausible.
     const untilMs = this.#chain.state.log?.end.timeMs ?? 0;
     const isNew = untilMs > this.#futureMs && isInFuture(untilMs, nowMs);
     return isNew ? { fromMs: Math.max(0, Math.floor(nowMs)), untilMs } : undefined;
@@ -103,7 +106,7 @@ export function isInFuture(lastMs: number, nowMs: number): boolean {
   return lastMs - nowMs > AHEAD_MS_MAX;
 }
 
-/** Returns a warning if the backup's last date lies in the future. Marks never go back, so all later writes get that date too. */
+/** Returns a warning if the backup's last timestamp lies in the future. Timestamps never decrease, so later writes get that one too. */
 export function futureDates(lastMs: number, nowMs: number): string | undefined {
   if (!isInFuture(lastMs, nowMs)) return undefined;
   const date = new Date(lastMs).toISOString();

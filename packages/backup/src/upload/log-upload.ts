@@ -7,14 +7,14 @@ import { LOG_ENTRIES_MAX, type LogLink } from '../format/log-file.js';
 import { invariant } from './attempts.js';
 import type { LeaderContext } from './context.js';
 
-/** Bytes of entries to copy between two inputs. A small entry counts as ENTRY_BYTES_MIN. */
+/** Bytes of entries to copy before yielding to the event loop. A small entry counts as ENTRY_BYTES_MIN. */
 const SLICE_BYTES = 1024 * 1024;
-/** Number of entries that a leader uploads again for a reader to compare. */
+/** Maximum number of entries that a leader uploads again when it cannot decrypt the last log file. */
 const REPEATED_MAX = 10_000;
 
 /** The end of the log in the bucket. */
 export interface UploadedEnd extends Pick<Moment, 'index' | 'timeMs'> {
-  /** The file that ends there. Undefined if a full does. */
+  /** The log file that ends at `index`. Undefined if the log starts here, after a full backup. */
   readonly file?: LogLink | undefined;
 }
 
@@ -23,7 +23,7 @@ export class LogUpload {
   readonly #timeline: string;
   #end: UploadedEnd;
   #begunMs = Number.NEGATIVE_INFINITY;
-  /** The log's `appendedBytes` when a file last took all entries. */
+  /** The Raft log's `appendedBytes` counter when the uploads last caught up with it. */
   #takenBytes: number;
   /** Bytes of entries uploaded so far. */
   bytes = 0;
@@ -39,17 +39,17 @@ export class LogUpload {
     return this.#end;
   }
 
-  /** Whether entries after the end should be uploaded now, if there are any. */
+  /** Whether it is time for the next log file, provided that there are new entries. */
   get isDue(): boolean {
     const { replica, backlog, limits, clock } = this.#context;
     if (replica.window.appendedBytes - this.#takenBytes >= limits.fileBytes) return true;
     const waitMs = backlog.hasWritesAfter(this.#end.index) ? 0 : limits.slowPeriodMs;
-    // The allowance keeps a look that comes a little early from delaying the file until the next look.
+    // The allowance keeps a poll that comes a little early from delaying the file until the next poll.
     const allowanceMs = Math.min(limits.lookMs, limits.intervalMs) / 8;
     return clock.nowMs() - this.#begunMs + allowanceMs >= Math.max(waitMs, limits.intervalMs);
   }
 
-  /** Uploads one file with the leadership's applied entries, or fewer if they are many. Returns false if the entries are no longer in memory. */
+  /** Uploads the next log file, with as many applied entries as fit. Returns false if the entries are no longer in memory. */
   async upload(): Promise<boolean> {
     const { replica, archive, clock, backlog, leadership } = this.#context;
     const last = leadership.last ?? backlog.mark();
@@ -66,7 +66,7 @@ export class LogUpload {
     await this.#context.noteVerdicts(this.#timeline, content.entries);
     const previous = this.#end.file;
     const file = await archive.sealLog(this.#timeline, writer, { clusterVersion, previous, ...content });
-    // The entries are dropped before the put, which may take hours.
+    // This frees the entries' memory before the put, which may take hours.
     content.entries.length = 0;
     await this.#context.put(file);
     this.#end = { index: mark.index, timeMs: mark.timeMs, file: { name: file.name, sha256: file.sha256 } };
@@ -103,7 +103,7 @@ export class LogUpload {
 
 /**
  * Uploads the last entries up to `index` again, because the bucket has them under a key that this leader lacks. A reader with both keys can
- * then see whether a copy of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
+ * then see whether a clone of the cluster wrote them. Returns undefined if the entries have left memory, or are a later leader's.
  */
 export async function repeatedLog(
   context: LeaderContext,
@@ -120,7 +120,7 @@ export async function repeatedLog(
     start -= 1
   )
     bytes += entries.entry(start).data.length;
-  // The file must end after `index`, or a reader with only the old key would meet it before the old files.
+  // The new file must end after `index`, so that it sorts after the old files. A restore with only the old key would otherwise fail early.
   backlog.dropMarks(index);
   const log = new LogUpload(context, timeline, { index: start, timeMs: 0 });
   return (await log.upload()) ? log : undefined;

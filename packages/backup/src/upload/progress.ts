@@ -1,4 +1,4 @@
-/** The message with which the leader tells the other members how far the backup has come. It travels outside the log, as JSON. */
+/** The message with which the leader reports the backup's progress to the other members. It travels outside the log, as JSON. */
 
 import { hasShape, isInteger, isText, type JsonCheck, type JsonShape, shaped } from '@quorate/core';
 import type { BackupStatus } from '../common/options.js';
@@ -16,7 +16,9 @@ export interface UploadCounts {
 export interface UploadProgress extends Omit<BackupStatus, keyof UploadCounts | 'url' | 'pendingMs'> {
   /** The entries up to this index are no longer needed for an upload. */
   readonly logIndex: number;
-  /** No write up to this index waits for its upload. */
+  /**
+   * All writes up to this index are backed up. It may exceed `uploadedIndex`, because lease renewals and timestamps do not count as writes.
+   */
   readonly settledIndex: number;
 }
 
@@ -37,10 +39,10 @@ type Subject =
 
 type DateName = 'lastUploadMs' | 'lastFullMs' | 'earliestMs' | 'verifiedMs';
 
-/** The findings of a leader's jobs, from which its progress is made. They begin as the previous leader has left them. */
+/** The backup's status, which the leader's jobs update. It starts from the previous leader's last progress message. */
 export class Report {
   uploadedIndex: number;
-  /** The writer of the file that reaches `uploadedIndex`, if that is known. */
+  /** The writer id of the file that reaches `uploadedIndex`, if that is known. */
   writer: string | undefined;
   dates: Partial<Record<DateName, number | undefined>>;
   readonly #warnings = new Map<Subject, string>();
@@ -68,9 +70,9 @@ export interface ProgressMessage extends UploadProgress {
   readonly destination: string;
   /** Id of the key that encrypts, if any. */
   readonly keyId?: string | undefined;
-  /** The sender's own setting. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
+  /** The sender's retention period. A follower sends a message only for this field and the next. Release 0.6.0 sends neither. */
   readonly keepMs?: number | undefined;
-  /** The last upload that a follower has noted in its data directory. */
+  /** The last upload that a follower has saved in its data directory. */
   readonly noted?: Upload | undefined;
 }
 

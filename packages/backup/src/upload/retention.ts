@@ -1,8 +1,8 @@
 /**
- * The job of retention: deletes the timeline's old files after each bucket check. The package `archive` chooses the files.
+ * Deletes the timeline's old files after each bucket check. planRetention() chooses the files.
  *
- * Freeing space must need no space. So this job writes nothing and waits for no other job, and while requests fail, as in a full bucket,
- * it also runs each minute on a listing of its own [U5].
+ * Freeing space must need no space. So this job writes nothing and waits for no other job, and while requests fail, as in a bucket that is
+ * out of space, it also runs each minute on a listing of its own [U5].
  */
 import { messageOf } from '@quorate/api/common';
 import { ArchiveError } from '../common/errors.js';
@@ -20,9 +20,12 @@ type Listing = Pick<Timeline, 'fulls' | 'notes'>;
 export class Retention {
   readonly #context: LeaderContext;
   readonly #timeline: TimelineRecord;
-  /** Reading of the clock when the last run began. */
+  /** Monotonic time when the last run began. */
   #begunMs = Number.NEGATIVE_INFINITY;
-  /** The index of the full that was last read and found whole. A bucket that refuses deletions would otherwise cost a download each run. */
+  /**
+   * The index of the full backup that was last read and found intact. A bucket that refuses deletions would otherwise cost a download each
+   * run.
+   */
   #provenIndex: number | undefined;
 
   constructor(context: LeaderContext, timeline: TimelineRecord) {
@@ -42,7 +45,8 @@ export class Retention {
       notes: await readNotes(archive, id, signal),
       fulls: await listFulls(archive, id, signal),
     });
-    // The bucket may be down and not full. A listing that hangs must not keep the backup `failing` once the uploads work again.
+    // The listing has a timeout, because the bucket may be down. A hanging request must not keep the status `failing` once uploads work
+    // again.
     this.#start(() => attempts.once(list).catch(() => undefined));
   }
 

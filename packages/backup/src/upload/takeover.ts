@@ -1,4 +1,7 @@
-/** The job of taking over: a new leader finds the end of its timeline in the bucket, asks whose files those are, and resumes after them. */
+/**
+ * A new leader's first steps: it finds the timeline's last files in the bucket, checks that its own cluster wrote them, and resumes after
+ * them.
+ */
 
 import { dateIn } from '@quorate/core';
 import type { Entry } from '@quorate/raft';
@@ -22,20 +25,22 @@ export interface Accepted {
   readonly kind: 'accepted';
   readonly record: TimelineRecord;
   readonly tail: Tail;
-  /** False if a copy of the cluster could have written the same files. */
+  /** False if a cluster on cloned disks could have written the same files. */
   readonly isProven: boolean;
 }
 
-/** `shared`: the timeline has files that a copy of this cluster has written. */
+/** `shared`: the timeline has files that a clone of this cluster has written. */
 type Outcome = Accepted | NoRecord | { readonly kind: 'shared'; readonly record: TimelineRecord };
 
-/** The way in which uploads go on. `gap` says why some revisions cannot be restored, if that is so. */
+/**
+ * How a new leader resumes: by continuing the log, or with a full backup. `gap` says why some revisions cannot be restored, if that is so.
+ */
 export type Resumption = { readonly gap?: string | undefined } & (
   | { readonly kind: 'continue'; readonly log: LogUpload; readonly writer: string }
   | { readonly kind: 'full-first'; readonly log?: LogUpload | undefined; readonly timeMsMin: number }
 );
 
-/** Writes nothing to a timeline that has its record, so it also succeeds in a full bucket. */
+/** Decides whether this leader may continue the timeline. It writes nothing if the timeline's record exists, so it needs no free space. */
 export async function takeOver(context: LeaderContext): Promise<Outcome> {
   const { replica, archive, attempts, report } = context;
   await checkForOlderBackup(context);
@@ -82,14 +87,16 @@ function ownHistory({ replica, calendar }: LeaderContext): OwnHistory {
   };
 }
 
-/** Writes the notes that must precede this leader's uploads, and returns where those go on. */
+/** Writes the marker files that must precede this leader's uploads, and returns where the uploads resume. */
 export async function resume(context: LeaderContext, { record, tail, isProven }: Accepted): Promise<Resumption> {
   const { archive, attempts, report } = context;
-  // Without the note, the next leader would recognise this leader's files, and trust all before them.
+  // A clone of the cluster may have written the earlier files. Unless that is recorded, the next leader would recognise this leader's
+  // files, and trust all before them.
   if (!isProven) await attempts.repeated((signal) => noteUnproven(archive, record.id, tail.lastIndex, signal));
   if (tail.lastIndex === 0) {
     report.dates = {};
-    // A cluster may start again after its timeline was replaced and pruned. The old children must not pass for its successors.
+    // A cluster may start again after its timeline was replaced and pruned. A restore must not assume that the child timelines supersede
+    // its new writes.
     await attempts.repeated(async (signal) => {
       const { children } = otherTimelines(await readTimelines(archive, signal), record);
       for (const child of children) await noteUnchosen(archive, record.id, child, signal);
@@ -98,7 +105,7 @@ export async function resume(context: LeaderContext, { record, tail, isProven }:
   return await resumptionAfter(context, record.id, tail);
 }
 
-/** Continues the last log file, or else the last full, if the entries that follow are still in memory. */
+/** Continues the last log file, or else the last full backup, if the entries that follow are still in memory. */
 async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): Promise<Resumption> {
   const { replica, report } = context;
   const file = tail.file instanceof ArchiveError ? undefined : tail.file;
@@ -121,6 +128,6 @@ async function resumptionAfter(context: LeaderContext, id: string, tail: Tail): 
   }
   const last = Math.max(index, full?.index ?? 0);
   if (last > 0) return { kind: 'full-first', gap: gapAfter(last), timeMsMin: Math.max(timeMs, full?.timeMs ?? 0) };
-  // A directory that the members do not share is empty at each new leader.
+  // If uploads were reported but no file is here, each member probably has its own local directory instead of a shared one.
   return { kind: 'full-first', gap: report.uploadedIndex > 0 ? NOT_SHARED : undefined, timeMsMin: 0 };
 }

@@ -26,7 +26,7 @@ export function unrelatedProblem(id: string): string {
 
 export type NoRecord =
   | { readonly kind: 'refused'; readonly problem: string }
-  /** The cluster is new, restored or forced, and must first agree on a timeline. */
+  /** The cluster is new, restored or made by `--force-new-cluster`, and must first commit a timeline id. */
   | { readonly kind: 'no-timeline'; readonly parent: Branch | undefined };
 
 type Outcome = NoRecord | { readonly kind: 'recorded'; readonly record: TimelineRecord };
@@ -47,13 +47,13 @@ export async function ensureRecord(context: LeaderContext, signal: AbortSignal):
   } else if (!(stored instanceof ArchiveError)) return { kind: 'recorded', record: stored };
   if (id === undefined) return { kind: 'no-timeline', parent: branch };
   const draft = await draftRecord(context, id, branch, signal);
-  // Each full repeats the record, so a lost or damaged one comes back as it was.
+  // Each full backup's manifest holds a copy of the timeline's record, from which a lost or damaged one is recovered.
   const repeated = (await listFulls(archive, id, signal)).findLast(isUsable)?.record.timeline;
   const record = repeated ?? draft;
   // A damaged record cannot be replaced, and must not stop uploads.
   if (stored !== undefined) return { kind: 'recorded', record };
   if (repeated === undefined && (report.uploadedIndex > 0 || id === start.timeline)) {
-    // The timeline is not new, yet has no trace here. So nothing can show whether the cluster was rolled back before now.
+    // The timeline is not new, yet is missing from the bucket. So nothing can show whether the cluster was rolled back before now.
     start.missedMs ??= Math.floor(context.calendar.dateMs());
     await noteUnproven(archive, id, appliedIndex - 1, signal);
   }
@@ -71,16 +71,16 @@ async function draftRecord(
   const record = { id, clusterId: ids.clusterId, revision, timeMs: await beginningOf(context, branch, signal) };
   if (branch === undefined) return { ...record, parent: undefined };
   const notes = await readNotes(archive, branch.id, signal);
-  // The timeline gets its own copy of the note, which must outlast a pruned parent.
+  // A marker file in the parent says that this timeline began on cloned disks. It is copied here, because the parent may be pruned.
   if (notes.unchosen.includes(id)) await noteUnchosen(archive, id, id, signal);
-  // The parent's end comes from the proposer's note, because the parent may have grown since.
+  // The parent's last index is the one recorded when this timeline was proposed, because the parent may have grown since.
   const parent = { timeline: branch.id, index: branch.index, lastIndex: notes.branches.get(id) ?? branch.index };
   return { ...record, parent: await withoutUncommitted(context, parent, signal) };
 }
 
 /**
- * Returns the date from which times belong to the cluster's timeline, and not to its parent. A restored cluster may have taken writes long
- * before the bucket was in reach. Its dates begin with the first of them, because raising the revision has dropped the older ones.
+ * Returns the timeline's start time. A restored cluster may have accepted writes long before it reached the bucket, so the first of those
+ * counts. That is the store's earliest timestamp, because the restore dropped the older ones when it raised the revision.
  */
 async function beginningOf(context: LeaderContext, branch: Branch | undefined, signal: AbortSignal): Promise<number> {
   const { replica, archive, calendar, ids } = context;
@@ -92,7 +92,10 @@ async function beginningOf(context: LeaderContext, branch: Branch | undefined, s
   return isRaised ? Math.min(nowMs, Math.max(parent.timeMs + 1, dates.earliestMs ?? nowMs)) : nowMs;
 }
 
-/** A leader without a key would upload the whole store in plain text. The newest full of its timeline, or else of an ancestor, decides. */
+/**
+ * Returns a problem if the backup is encrypted and the leader has no key, since it would upload the whole store in plain text. The newest
+ * full backup of its timeline, or else of an ancestor, decides.
+ */
 async function keylessProblem(
   archive: Archive,
   own: string | undefined,
@@ -118,7 +121,7 @@ async function keylessProblem(
 type Parent = NonNullable<TimelineRecord['parent']>;
 
 /**
- * Moves the branch of a forced cluster back to the last entry that it shares with its parent:
+ * Moves the branch point of a cluster made by `--force-new-cluster` back to the last entry that it shares with its parent timeline:
  *
  * 1. A leader is cut off with entries 11 and 12, which it cannot commit.
  * 2. An operator forces a new cluster from that member, which commits them. The branch is at 12.
@@ -135,7 +138,7 @@ async function withoutUncommitted(context: LeaderContext, parent: Parent, signal
   const term = log?.last === last ? logTerm : fulls.findLast(isFinished)?.record?.term;
   // If the entry has left memory, the term of the member's last entry serves as well: all entries of a term come from one log.
   const isShared = last <= parent.index && term === (replica.raft.entryTerm(last) ?? force.lastTerm);
-  // An end that was noted at the branch prevails, because the parent may have grown or lost files since.
+  // A last index that was recorded at the time of the branch prevails, because the parent timeline may have grown or lost files since.
   const lastIndex = parent.lastIndex > parent.index ? parent.lastIndex : Math.min(last, parent.index);
   return { ...parent, index: isShared ? Math.max(last, force.commitIndex) : force.commitIndex, lastIndex };
 }
@@ -154,7 +157,7 @@ export async function findTail(archive: Archive, id: string, near: number, signa
 export async function proposeTimeline(context: LeaderContext, parent: Branch | undefined, id: string): Promise<void> {
   const { archive, attempts, limits } = context;
   if (parent !== undefined) {
-    // The note of the parent's end comes first, because another leader may have to write the record.
+    // The parent timeline's last index is stored first, because another leader may have to write the new timeline's record.
     const { lastIndex } = await attempts.repeated((signal) => findTail(archive, parent.id, parent.index, signal));
     if (lastIndex > parent.index)
       await attempts.repeated((signal) => noteBranch(archive, parent.id, id, lastIndex, signal));

@@ -42,15 +42,15 @@ interface Branching {
 }
 
 type State =
-  /** Finds out whose files the bucket holds. */
+  /** Checks whether this cluster wrote the files in the bucket. */
   | { readonly kind: 'taking-over' }
   /** The prefix is an unrelated cluster's, or is encrypted while this member has no key. */
   | { readonly kind: 'refused'; readonly problem: string }
-  /** Writes the notes that must precede the uploads. Retention runs already, because a full bucket has no room even for a note. */
+  /** Writes the marker files that must precede the uploads. Retention runs already, because the bucket may have no space even for those. */
   | { readonly kind: 'resuming'; readonly accepted: Accepted; readonly retention: Retention }
-  /** The usual state, with its jobs. */
+  /** The normal state, in which log files and full backups are uploaded. */
   | Uploading
-  /** A copy of the cluster has written to the timeline. The leader leaves it to the copy, and proposes a child timeline. */
+  /** A cluster on cloned disks has written to the timeline. The leader stops writing there, and proposes a child timeline. */
   | Branching
   /** A bug has broken an invariant. The member serves on, and the next leadership starts afresh [U6]. */
   | { readonly kind: 'halted'; readonly problem: string };
@@ -71,13 +71,13 @@ export class Uploader {
   readonly #report: Report;
   /** Whether the previous leader has reported a restorable backup. */
   readonly #wasOk: boolean;
-  /** These two collect evidence in every state, and act on it while `uploading`. */
+  /** These two jobs collect reports of a stale bucket or a corrupt member in every state, but act only while `uploading`. */
   readonly #destination: Destination;
   readonly #suspects: SuspectFulls;
   #context: LeaderContext;
   #state: State = { kind: 'taking-over' };
 
-  /** `known` is the progress that the member has last heard of. */
+  /** `known` is the last progress that this member has received from a leader, or made itself. */
   constructor(member: MemberContext, known: UploadProgress | undefined) {
     const { appliedIndex: firstIndex, appliedTerm: term } = member.replica.state;
     this.#member = member;
@@ -157,7 +157,10 @@ export class Uploader {
     this.#enter({ kind: 'uploading', chain, check, retention, notes });
   }
 
-  /** Cancels every job and request. A deposed leader may mistake its successor for a copy, but can no longer commit a proposal. */
+  /**
+   * Cancels all jobs, and moves to a child timeline. A deposed leader may mistake its successor for a cloned cluster, but cannot commit the
+   * move.
+   */
   #branch({ id }: TimelineRecord): void {
     if (this.#context.attempts.hasEnded || this.#state.kind === 'branching') return;
     this.end();
@@ -169,7 +172,7 @@ export class Uploader {
   async #proposeChild({ parentId, childId }: Branching): Promise<void> {
     const { archive, attempts, start } = this.#context;
     if (this.#leadership.last !== undefined) return this.end();
-    // The note makes a restore ask which timeline is meant. It comes first, so that the child never exists without it.
+    // This marker file makes a restore ask which timeline is meant. It comes first, so that the child never exists without it.
     await attempts.repeated((signal) => noteUnchosen(archive, parentId, childId, signal));
     await proposeTimeline(this.#context, { id: parentId, index: start.index }, childId);
   }
@@ -205,9 +208,9 @@ export class Uploader {
     };
   }
 
-  // ---- the member's side -----------------------------------------------------------------------------------------
+  // ---- called by ContinuousBackup --------------------------------------------------------------------------------
 
-  /** Takes the last upload that a follower has saved. */
+  /** Receives the last upload that a follower knows of, to check that the bucket still has it. */
   hear(saved: Upload): void {
     this.#destination.hear(saved);
   }
@@ -217,7 +220,7 @@ export class Uploader {
     this.#leadership.isHurried = true;
   }
 
-  /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a copy [U1]. */
+  /** Limits the uploads of a member that no longer leads. A file with later entries would look like the work of a cloned cluster [U1]. */
   endAt(last: Moment): void {
     this.#leadership.last ??= last;
   }
@@ -230,7 +233,7 @@ export class Uploader {
     return this.#state.kind === 'uploading' ? this.#state : undefined;
   }
 
-  /** Whether waiting would bring nothing more into the bucket. */
+  /** Whether the uploader has nothing left that it can upload. */
   get isFinished(): boolean {
     const state = this.#state;
     if (state.kind === 'refused' || this.#context.attempts.hasEnded) return true;
@@ -242,13 +245,13 @@ export class Uploader {
     return this.#uploading?.chain.isComplete ?? false;
   }
 
-  /** Whether this leader or the previous one has seen the full that the uploaded entries need. */
+  /** Whether this leader or the previous one has seen the full backup that the uploaded entries need. */
   get hasSeenFull(): boolean {
     const kind = this.#uploading?.chain.state.kind ?? 'unchecked';
     return kind === 'unchecked' ? this.#wasOk : kind === 'restorable';
   }
 
-  /** Milliseconds for which the uploaded entries have been known to lack a full. */
+  /** Milliseconds for which the uploaded entries have been known to lack a full backup. */
   get unrestorableMs(): number {
     const sinceMs = this.#uploading?.chain.brokenSinceMs;
     return sinceMs === undefined ? 0 : Math.round(this.#member.clock.nowMs() - sinceMs);
@@ -269,7 +272,7 @@ export class Uploader {
     const obstacle = needsFull && replica.quarantine.isStateSuspect ? MEMBERS_DIFFER : undefined;
     const problem = 'problem' in state ? state.problem : (attempts.problem ?? tasks.fault ?? obstacle);
     const working = chain?.state.kind === 'restorable' ? 'ok' : 'starting';
-    // The members keep all entries until the leader knows where the log goes on. A backup that begins with a full needs none.
+    // The members keep all entries until the leader knows where the log resumes. A backup that begins with a full backup needs none.
     const keepsEntries = chain === undefined && state.kind !== 'refused';
     return {
       state: state.kind === 'refused' ? 'refused' : problem === undefined ? working : 'failing',

@@ -3,9 +3,10 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { SnapshotFramer } from '@quorate/wal';
 import { BucketError } from '../../src/common/errors.js';
+import type { UploadLimits } from '../../src/upload/limits.js';
 import { BackedUpCluster, restored } from './support.js';
 
-const BRIEF = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
+const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
 
 test('pruning deletes old files, and every moment of the window can still be restored', async () => {
   const keepMs = 10_000;

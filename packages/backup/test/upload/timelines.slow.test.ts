@@ -12,6 +12,7 @@ import { rebuild } from '../../src/rebuild/rebuild.js';
 import { REVISION_GAP } from '../../src/rebuild/revision-gap.js';
 import { verify } from '../../src/rebuild/verify.js';
 import { deleteTimeline, planPrune } from '../../src/retention.js';
+import type { UploadLimits } from '../../src/upload/limits.js';
 import { BackedUpCluster, restored } from './support.js';
 
 const OTHER = 'f'.repeat(16);
@@ -173,7 +174,7 @@ for (const [name, part] of [
 }
 
 const keyOf = (byte: number): BackupKey => new BackupKey(new Uint8Array(32).fill(byte));
-const BRIEF = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
+const BRIEF: Partial<UploadLimits> = { keepMs: 1_000, fullMs: 2_000, bucketCheckMs: 3_000 };
 
 function restartWith(backed: BackedUpCluster, key: BackupKey): void {
   const { leader } = backed;

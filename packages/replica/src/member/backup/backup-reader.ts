@@ -1,4 +1,4 @@
-/** Gives the boot its access to the continuous backup. The code that reads a bucket is loaded only when an empty member needs it. */
+/** Lets a starting member restore from the continuous backup. The code that reads a bucket is loaded only when an empty member needs it. */
 
 import type { Tracer } from '@quorate/io';
 import type { MemberSettings } from '../arguments/options.js';
@@ -13,7 +13,7 @@ export function backupReader(
 ): StartOptions['readBackup'] {
   const { backup, restore = 'never', signal } = settings;
   if (restore === 'never' || backup === undefined) return undefined;
-  // An application without a listener would otherwise wait in open() without a word.
+  // Without a trace listener, open() would otherwise wait silently.
   const warn = (reason: string): void => {
     if (settings.trace === undefined)
       process.emitWarning(`open() waits to restore: ${reason}`, { code: 'QUORATE_BACKUP' });

@@ -82,7 +82,7 @@ export class LatestBackup {
       trace.event('restoring', { timeline, bytes, totalBytes });
     };
     const rebuilt = await rebuild(archive, { kind: 'latest' }, { signal, progress });
-    // A writer that no address leads to, such as a lone embedded member, shows itself only by its uploads.
+    // A running cluster that this member cannot contact, such as a lone embedded member, can be detected only by its uploads.
     if (await isGrowing(archive, rebuilt, backup.intervalMs, signal)) {
       return await this.#wait(
         'the backup is still growing, so the cluster that writes it is alive: join it or stop it. To join it, list its members in QUORATE_JOIN',

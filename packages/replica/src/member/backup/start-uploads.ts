@@ -1,4 +1,4 @@
-/** Opens the bucket of a member with backup settings. Only such a member loads this folder and the package `archive`. */
+/** Opens the bucket of a member with backup settings. Only such a member loads this file and `@quorate/backup`. */
 import { messageOf } from '@quorate/api/common';
 import {
   ContinuousBackup,
