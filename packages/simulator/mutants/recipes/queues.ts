@@ -17,7 +17,7 @@ export const queues: readonly Mutant[] = [
       inQueue(
         'attempt',
         'claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error))',
-        'finish({ claim: this.claim, job })',
+        'this.#finish({ claim: this.claim, job: this.#job })',
       ),
     ],
   },
@@ -69,7 +69,7 @@ export const queues: readonly Mutant[] = [
     planted: 'queue: a handler that throws the abort of a stop has failed',
     edits: [
       inQueue(
-        'attempt',
+        'attempt-rules',
         "'threw the abort': { none: 'failed', stop: 'excused'",
         "'threw the abort': { none: 'failed', stop: 'failed'",
       ),

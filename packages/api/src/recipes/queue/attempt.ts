@@ -1,4 +1,7 @@
-/** One attempt at a claimed job: calls the handler, and records a failure. */
+/**
+ * One attempt at a claimed job. run() calls the handler under the job's time limit, and records one of three results: the job is done,
+ * the attempt has failed, or the attempt does not count (attempt-rules.ts) and the job returns to the queue.
+ */
 
 import { backoffMs } from '../../common/backoff.js';
 import { StoreError } from '../../common/errors.js';
@@ -8,11 +11,18 @@ import { JOBS } from '../../common/tracing.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { messageWithCauses } from '../messages.js';
 import { tell } from '../retry.js';
+import {
+  earlierAttemptsOf,
+  type HandlerOutcome,
+  hasUsedAllAttempts,
+  type Interruption,
+  isExcused,
+} from './attempt-rules.js';
 import { type Claim, type Claims, type DoneJob, withCrashes } from './claims.js';
 import { Effects } from './completion.js';
 import { isJobError, JobError } from './job-error.js';
 import { CRASHED, jobIn, type StoredJob } from './keys.js';
-import type { JobHandler, WorkedQueue, WorkOptions } from './options.js';
+import type { Job, JobHandler, WorkedQueue, WorkOptions } from './options.js';
 import { recordOf } from './results.js';
 
 /** The state that the attempts of one worker share. */
@@ -28,27 +38,8 @@ export interface Workplace<Type> {
   readonly hooks: Set<Promise<void>>;
 }
 
-/** Why the handler's signal was aborted: `stop` of the worker, or `loss` of the claim. */
-type Interruption = 'none' | 'stop' | 'loss';
-
-/**
- * The end of an attempt that has not succeeded. An `excused` attempt does not count. With `excused-unless-only`, it counts for a job
- * with one attempt, which applications choose for work that must not be repeated.
- */
-type End = 'failed' | 'excused' | 'excused-unless-only';
-
-const ENDS = {
-  'never started': { none: 'failed', stop: 'excused', loss: 'excused' },
-  'put the job off': { none: 'excused', stop: 'excused', loss: 'excused' },
-  'threw JobError, or timed out': { none: 'failed', stop: 'failed', loss: 'failed' },
-  'threw the abort': { none: 'failed', stop: 'excused', loss: 'excused-unless-only' },
-  // Many libraries turn an abort into an error of their own.
-  'threw, perhaps for the abort': { none: 'failed', stop: 'excused-unless-only', loss: 'excused-unless-only' },
-  threw: { none: 'failed', stop: 'failed', loss: 'excused-unless-only' },
-  'outlasts close()': { none: 'failed', stop: 'excused-unless-only', loss: 'failed' },
-} as const satisfies Record<string, Record<Interruption, End>>;
-
-interface Returned {
+interface HandlerResult {
+  /** The writes that the handler has added to its completion. */
   readonly effects: Effects;
   readonly result: unknown;
 }
@@ -58,162 +49,190 @@ const CAUSES_MAX = 8;
 
 export class Attempt<Type> {
   readonly claim: Claim;
-  readonly #place: Workplace<Type>;
-  readonly #leased: AbortSignal;
-  /** The handler's signal. It is made when the handler asks for it, because that takes longer than many jobs do. */
-  #ends: Linked | undefined;
-  #isLost = false;
-  #hasStarted = false;
-  #hasSignal = false;
-  #isOnly = true;
+  readonly #worker: Workplace<Type>;
+  readonly #job: StoredJob;
+  /** Records a successful job whose completion has no writes. The worker batches these. */
+  readonly #finish: (done: DoneJob) => Promise<void>;
+  /** The number of this attempt, starting at 1. */
+  readonly #number: number;
+  readonly #attemptsMax: number;
+  readonly #leaseSignal: AbortSignal;
+  #handlerState: 'not-started' | 'running' | 'ended' = 'not-started';
+  /** Created on first use, because creating a signal takes longer than many jobs do. */
+  #handlerSignal: Linked | undefined;
+  #hasUsedSignal = false;
+  #isClaimLost = false;
   /** Set once the time limit has passed. */
-  #timeout: StoreError | undefined;
-  #endRevocation: (() => void) | undefined;
+  #timeoutError: StoreError | undefined;
+  #forgetRevokedFence: (() => void) | undefined;
 
-  constructor(place: Workplace<Type>, claim: Claim) {
-    this.#place = place;
+  constructor(worker: Workplace<Type>, claim: Claim, job: StoredJob, finish: (done: DoneJob) => Promise<void>) {
+    this.#worker = worker;
     this.claim = claim;
-    this.#leased = claim.lease.signal;
+    this.#job = job;
+    this.#finish = finish;
+    this.#number = earlierAttemptsOf(job, claim.crashes) + 1;
+    this.#attemptsMax = job.attempts ?? worker.queue.attempts;
+    this.#leaseSignal = claim.lease.signal;
   }
 
-  /** Tells the handler that its claim has been deleted. */
-  lose(): void {
-    this.#isLost = true;
-    this.#ends?.abort();
-  }
-
-  /** Runs the job and records its result, a success without writes through `finish`. close() waits for both. */
-  async run(job: StoredJob, finish: (done: DoneJob) => Promise<void>): Promise<void> {
-    const { store, queue, claims } = this.#place;
-    const { alone, shared, wasAlone } = this.claim.crashes;
-    const attempts = job.attempts ?? queue.attempts;
-    this.#isOnly = attempts === 1;
-    const earlier = job.failures + (job.excused ?? 0) + alone + shared;
-    // Applications choose one attempt for work that must not be repeated, so no crash is excused then.
-    if (attempts === 1 ? earlier > 0 : job.failures + (wasAlone ? alone + shared : 0) >= attempts) {
-      return await this.#fail(new Error(wasAlone || job.failures === 0 ? CRASHED : (job.error ?? CRASHED)), earlier, 0);
+  /** Runs the job and records its result. The store's close() waits for both. */
+  async run(): Promise<void> {
+    const { store, claims } = this.#worker;
+    const { crashes } = this.claim;
+    const job = this.#job;
+    if (hasUsedAllAttempts(job, crashes, this.#attemptsMax)) {
+      const message = crashes.wasAlone || job.failures === 0 ? CRASHED : (job.error ?? CRASHED);
+      return await this.#fail(new Error(message), this.#number - 1, 0);
     }
-    const record = (error: unknown): Promise<boolean> => this.#fail(error, earlier + 1, 1).then(() => true);
-    const failed = async (error: unknown): Promise<boolean> => {
-      if (!this.#isExcused(this.#conductOf(error))) return await record(error);
-      if (!isJobError(error) || error.postponeMs === undefined) await claims.giveBack(this.claim);
-      else await claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error));
-      return true;
-    };
-    const done = ({ effects, result }: Returned): Promise<boolean> => {
-      const { claim } = this;
-      const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
-      if (kept !== undefined) queue.eviction.add(kept.length);
-      if (effects.isEmpty) return finish({ claim, job, kept }).then(() => true);
-      // The writes get a transaction of their own, so that their refusal or their size concerns no other job.
-      return claims
-        .finishWith({ claim, job, kept }, effects)
-        .catch((error: unknown) => record(finalIfInvalid(error, effects)));
-    };
-    const isRecorded = await store.running(this.#inTime(job, earlier + 1).then(done, failed));
+    const recording = this.#callWithTimeout().then(
+      (returned) => this.#recordSuccess(returned),
+      (error: unknown) => this.#recordError(error),
+    );
+    const isRecorded = await store.running(recording);
     if (!isRecorded) await claims.giveBack(this.claim);
+  }
+
+  /** Aborts the handler's signal, because the claim has been deleted. */
+  onClaimLost(): void {
+    this.#isClaimLost = true;
+    this.#handlerSignal?.abort();
   }
 
   /** Call this when the claim has ended. */
   end(): void {
-    this.#endRevocation?.();
+    this.#forgetRevokedFence?.();
   }
 
-  /** Call this when close() waits no longer for the handler. The end of the process would otherwise count as the job's crash. */
+  /** Call this when close() stops waiting for the handler. The end of the process would otherwise count as the job's crash. */
   async abandon(): Promise<void> {
-    if (this.#isExcused('outlasts close()')) await this.#place.claims.excuse(this.claim);
-  }
-
-  get #interruption(): Interruption {
-    if (this.#isLost || this.#leased.aborted) return 'loss';
-    return this.#place.interrupted.aborted ? 'stop' : 'none';
-  }
-
-  #conductOf(error: unknown): keyof typeof ENDS {
-    if (isJobError(error) && error.postponeMs !== undefined) return 'put the job off';
-    if (isJobError(error) || this.#timeout !== undefined) return 'threw JobError, or timed out';
-    if (!this.#hasStarted) return 'never started';
-    if (isAbort(error, this.#place.interrupted)) return 'threw the abort';
-    const mayBeAbort = this.#hasSignal || (error as Partial<Error> | undefined)?.name === 'AbortError';
-    return mayBeAbort ? 'threw, perhaps for the abort' : 'threw';
-  }
-
-  #isExcused(conduct: keyof typeof ENDS): boolean {
-    const end = ENDS[conduct][this.#interruption];
-    return end === 'excused' || (end === 'excused-unless-only' && !this.#isOnly);
+    if (this.#isExcused('outlasts close()')) await this.#worker.claims.excuse(this.claim);
   }
 
   /** Rejects at the time limit without waiting for the handler, which may never end. Its later result and its writes are dropped. */
-  #inTime(job: StoredJob, attempt: number): Promise<Returned> {
-    const { store, queue } = this.#place;
-    const timeoutMs = job.timeoutMs ?? queue.timeoutMs;
-    if (timeoutMs === undefined) return this.#call(job, attempt);
+  #callWithTimeout(): Promise<HandlerResult> {
+    const { store, queue } = this.#worker;
+    const timeoutMs = this.#job.timeoutMs ?? queue.timeoutMs;
+    if (timeoutMs === undefined) return this.#callHandler();
     return new Promise((resolve, reject) => {
       const stopTimer = store.clock.after(timeoutMs, () => {
-        this.#timeout = new StoreError('timeout', 'rejected', `the job has exceeded its time limit of ${timeoutMs} ms`);
-        reject(this.#timeout);
-        // The claim lasts until the failure is recorded, which an outage can delay.
+        this.#timeoutError = new StoreError(
+          'timeout',
+          'rejected',
+          `the job has exceeded its time limit of ${timeoutMs} ms`,
+        );
+        reject(this.#timeoutError);
+        // The claim lasts until the failure is recorded, which an outage can delay. Writes with `fence: job` must fail from now on.
         const { id, revision } = this.claim;
-        this.#endRevocation = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', id), revision });
-        this.#ends?.abort(this.#timeout);
-        this.#ends?.end();
+        this.#forgetRevokedFence = BasicStore.writesOf(store).revoke({ key: queue.keys.of('claims', id), revision });
+        this.#handlerSignal?.abort(this.#timeoutError);
+        this.#handlerSignal?.end();
       });
-      void this.#call(job, attempt).then(resolve, reject).finally(stopTimer);
+      void this.#callHandler().then(resolve, reject).finally(stopTimer);
     });
   }
 
-  async #call(job: StoredJob, attempt: number): Promise<Returned> {
-    const { queue, handler, interrupted } = this.#place;
-    const { id, revision } = this.claim;
-    const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(job.value))) : job.value) as Type;
+  async #callHandler(): Promise<HandlerResult> {
+    const { queue, handler } = this.#worker;
+    const stored = this.#job.value;
+    const value = (queue.codec ? await queue.codec.decode(octets(JSON.stringify(stored))) : stored) as Type;
     // An aborted signal fires no further event, so a handler that started now could wait for ever.
-    if (this.#interruption !== 'none' || this.#timeout !== undefined)
+    if (this.#interruption !== 'none' || this.#timeoutError !== undefined)
       throw new Error('the worker has lost the job, or is stopping');
-    this.#hasStarted = true;
-    let hasEnded = false;
-    const signalOf = (): AbortSignal => {
-      this.#hasSignal = true;
-      this.#ends ??= linked(this.#leased, interrupted);
-      if (this.#isLost || this.#timeout !== undefined) this.#ends.abort(this.#timeout);
-      if (hasEnded || this.#timeout !== undefined) this.#ends.end();
-      return this.#ends.signal;
-    };
+    this.#handlerState = 'running';
     const completion = new Effects();
-    const context = {
-      completion,
-      get signal() {
-        return signalOf();
-      },
-    };
-    // Handlers pass their context on as the options of a call, which refuses any enumerable property that is no option.
-    Object.defineProperty(context, 'completion', { enumerable: false });
+    const context = handlerContextOf(completion, () => this.#signalForHandler());
     try {
-      const given = { id, value, attempt, key: queue.keys.of('claims', id), revision };
-      if (job.group !== undefined) Object.assign(given, { group: job.group });
-      if (job.addedAt !== undefined) Object.assign(given, { addedAt: job.addedAt });
-      const result = await JOBS.run({ name: queue.keys.name, id, attempt }, () => handler(given, context));
-      // An arrow function without braces returns what completion.do() does, which is no result.
+      const job = this.#jobForHandler(value);
+      const result = await JOBS.run({ name: queue.keys.name, id: job.id, attempt: job.attempt }, () =>
+        handler(job, context),
+      );
+      // The handler `() => completion.do(...)` returns the completion itself, which is not meant as a result.
       return { effects: completion, result: result === completion ? undefined : result };
     } finally {
       completion.close();
-      hasEnded = true;
-      this.#ends?.end();
-      this.#ends = undefined;
+      this.#handlerState = 'ended';
+      this.#handlerSignal?.end();
+      this.#handlerSignal = undefined;
     }
   }
 
-  /** Records a failed attempt. `added` is 0 if the attempt was an earlier one, and the job has none left. */
-  async #fail(error: unknown, attempt: number, added: 0 | 1): Promise<void> {
-    const { store, queue, claims, onFailure, hooks } = this.#place;
+  #jobForHandler(value: Type): Job<Type> {
+    const { id, revision } = this.claim;
+    const { group, addedAt } = this.#job;
+    const job = { id, value, attempt: this.#number, key: this.#worker.queue.keys.of('claims', id), revision };
+    if (group !== undefined) Object.assign(job, { group });
+    if (addedAt !== undefined) Object.assign(job, { addedAt });
+    return job;
+  }
+
+  /** The handler may first ask for its signal after an abort, or after it has returned. The new signal then catches up. */
+  #signalForHandler(): AbortSignal {
+    const hasTimedOut = this.#timeoutError !== undefined;
+    this.#hasUsedSignal = true;
+    this.#handlerSignal ??= linked(this.#leaseSignal, this.#worker.interrupted);
+    if (this.#isClaimLost || hasTimedOut) this.#handlerSignal.abort(this.#timeoutError);
+    if (this.#handlerState === 'ended' || hasTimedOut) this.#handlerSignal.end();
+    return this.#handlerSignal.signal;
+  }
+
+  /** Resolves with false if nothing was written, because the job has changed meanwhile. */
+  #recordSuccess({ effects, result }: HandlerResult): Promise<boolean> {
+    const { store, queue, claims } = this.#worker;
+    const { claim } = this;
+    const kept = queue.keepDoneMs === undefined ? undefined : recordOf(claim.stored, result, store.clock.dateMs());
+    if (kept !== undefined) queue.eviction.add(kept.length);
+    const done: DoneJob = { claim, job: this.#job, kept };
+    if (effects.isEmpty) return this.#finish(done).then(() => true);
+    // The handler's writes get a transaction of their own, so that their refusal or their size affects no other job.
+    return claims
+      .finishWith(done, effects)
+      .catch((error: unknown) => this.#recordFailure(withoutRetryIfInvalid(error, effects)));
+  }
+
+  /** Records a failure, or returns the job to the queue if the attempt does not count. */
+  async #recordError(error: unknown): Promise<true> {
+    const { claims } = this.#worker;
+    if (!this.#isExcused(this.#outcomeOf(error))) return await this.#recordFailure(error);
+    if (!isJobError(error) || error.postponeMs === undefined) await claims.giveBack(this.claim);
+    else await claims.giveBack(this.claim, error.postponeMs, messageWithCauses(error));
+    return true;
+  }
+
+  #outcomeOf(error: unknown): HandlerOutcome {
+    if (isJobError(error) && error.postponeMs !== undefined) return 'postponed the job';
+    if (isJobError(error) || this.#timeoutError !== undefined) return 'threw JobError, or timed out';
+    if (this.#handlerState === 'not-started') return 'never started';
+    if (isAbort(error, this.#worker.interrupted)) return 'threw the abort';
+    const mayBeAbort = this.#hasUsedSignal || (error as Partial<Error> | undefined)?.name === 'AbortError';
+    return mayBeAbort ? 'threw, perhaps for the abort' : 'threw';
+  }
+
+  get #interruption(): Interruption {
+    if (this.#isClaimLost || this.#leaseSignal.aborted) return 'loss';
+    return this.#worker.interrupted.aborted ? 'stop' : 'none';
+  }
+
+  #isExcused(outcome: HandlerOutcome): boolean {
+    return isExcused(outcome, this.#interruption, this.#attemptsMax);
+  }
+
+  #recordFailure(error: unknown): Promise<true> {
+    return this.#fail(error, this.#number, 1).then(() => true);
+  }
+
+  /** Records a failed attempt. `newFailures` is 0 if the handler was not called, because the job had no attempt left. */
+  async #fail(error: unknown, attempt: number, newFailures: 0 | 1): Promise<void> {
+    const { store, queue, claims, onFailure, hooks } = this.#worker;
     const { claim } = this;
     // The job is parsed again, because the handler may have changed its value.
     const before = withCrashes(jobIn(claim.stored) as StoredJob, claim.crashes);
-    const failures = Math.max(1, before.failures + added);
-    const asked = isJobError(error) ? error : undefined;
-    const isLast = added === 0 || asked?.retry === false || failures >= (before.attempts ?? queue.attempts);
+    const failures = Math.max(1, before.failures + newFailures);
+    const jobError = isJobError(error) ? error : undefined;
+    const isLast = newFailures === 0 || jobError?.retry === false || failures >= (before.attempts ?? queue.attempts);
     const job = { ...before, failures, error: messageWithCauses(error), failedAt: store.clock.dateMs() };
     const pauseMs = backoffMs(failures - 1, queue.retryAfterMs, queue.retryAfterMaxMs);
-    const retryAfterMs = isLast ? undefined : (asked?.retryAfterMs ?? pauseMs);
+    const retryAfterMs = isLast ? undefined : (jobError?.retryAfterMs ?? pauseMs);
     const outcome = retryAfterMs === undefined ? { keepMs: queue.keepFailedMs } : { retryAfterMs };
     // The hook may pause the queue or end the process, so the next job is not claimed before it is called.
     if (onFailure !== undefined) claims.slots.delete(claim);
@@ -226,6 +245,17 @@ export class Attempt<Type> {
   }
 }
 
+function handlerContextOf(completion: Effects, signalOf: () => AbortSignal): Parameters<JobHandler<never>>[1] {
+  const context = {
+    completion,
+    get signal() {
+      return signalOf();
+    },
+  };
+  // Handlers pass their context on as the options of a call, which refuses any unknown enumerable property.
+  return Object.defineProperty(context, 'completion', { enumerable: false });
+}
+
 function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
   if (error === undefined || depth > CAUSES_MAX) return false;
   const { cause } = Object(error) as Partial<Error>;
@@ -233,8 +263,8 @@ function isAbort(error: unknown, signal: AbortSignal, depth = 0): boolean {
   return error === signal.reason || isClosed || isAbort(cause, signal, depth + 1);
 }
 
-/** The store would refuse an invalid completion again, after the handler had done its work again. */
-function finalIfInvalid(error: unknown, { repeatedKey }: Effects): unknown {
+/** An invalid completion fails the job for good: a retry would repeat the handler's work, and the store would refuse it again. */
+function withoutRetryIfInvalid(error: unknown, { repeatedKey }: Effects): unknown {
   if (!(error instanceof StoreError) || error.kind !== 'invalid') return error;
   const fault = repeatedKey === undefined ? 'is invalid' : `writes the key ${repeatedKey} twice`;
   return new JobError(`the job's completion ${fault}`, { retry: false, cause: error });

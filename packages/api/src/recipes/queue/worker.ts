@@ -153,7 +153,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
   }
 
   see(response: DispatchResponse, isFirst: boolean): void {
-    this.#ownClaims.see(response, isFirst);
+    this.#ownClaims.apply(response, isFirst);
     if (isFirst) this.#suspects.forgetAll();
     for (const id of response.withdrawn) this.#suspects.forget(id);
     if (isFirst) for (const id of [...this.#attempts.keys(), ...this.#orphans]) this.#review(id);
@@ -163,7 +163,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
   /** Compares what the slots know of a job's claim with what the dispatcher has reported. */
   #review(id: string): void {
     const attempt = this.#attempts.get(id);
-    if (attempt !== undefined && this.#ownClaims.isLost(id, attempt.claim.revision)) attempt.lose();
+    if (attempt !== undefined && this.#ownClaims.isLost(id, attempt.claim.revision)) attempt.onClaimLost();
     if (this.#ownClaims.revisionOf(id) === undefined || this.#busy.has(id)) this.#orphans.delete(id);
     else this.#orphans.add(id);
   }
@@ -301,10 +301,10 @@ class Worker<Type> implements Neighbour, OffersOwner {
     try {
       if (job === undefined) this.#skip(claim, 'its value is not a job');
       if (job === undefined || this.#ends.signal.aborted) return await claims.giveBack(claim);
-      const attempt = new Attempt(this.#place, claim);
+      const attempt = new Attempt(this.#place, claim, job, finish);
       this.#attempts.set(id, attempt);
       this.#review(id);
-      await attempt.run(job, finish);
+      await attempt.run();
     } catch (error) {
       await this.#drop(claim, error);
     } finally {
