@@ -11,7 +11,7 @@ export { faultsTo } from './member/door.js';
 export { openError, settler, toError } from './member/interface/member-errors.js';
 export { storeError } from './member/key-value.js';
 export { clusterThrough } from './member/member-cluster.js';
-export { ownerDoor, ownStoreOf } from './member/owner-door.js';
+export { ownerDoor, ownStoreOf, servedDoor } from './member/owner-door.js';
 export type { Kept } from './member/reports/journal.js';
 export type { RequestKind } from './member/reports/log-progress.js';
 export type {

@@ -11,8 +11,8 @@ import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { type BareMember, type Kv, QuorateError } from '../member/interface/api.js';
 import { settler } from '../member/interface/member-errors.js';
 import { boundsOf, expected, toKey } from '../member/key-value.js';
-import { ownerDoor } from '../member/owner-door.js';
-import { type ServedDoor, UserDoor } from '../member/user-door.js';
+import { ownerDoor, servedDoor } from '../member/owner-door.js';
+import { UserDoor } from '../member/user-door.js';
 import { kvOver } from './kv-through.js';
 import type { RepeatedCalls } from './repeated-calls.js';
 
@@ -43,7 +43,7 @@ export class MemberAuth {
 
   /** Returns a Kv restricted to this user's permissions while authentication is enabled. */
   kvOf(user: string): Kv {
-    const door = directDoor(this.#member.door) as ServedDoor;
+    const door = servedDoor(this.#member.door);
     return kvOver(new UserDoor(door, { user: nameOf('user', user), revision: undefined }), this.#repeated);
   }
 

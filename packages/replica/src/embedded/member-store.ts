@@ -2,7 +2,6 @@
 
 import { STORE_CLOSED, Store, systemClock } from '@quorate/api';
 import { showCallers } from '@quorate/api/common';
-import { directDoor } from '../member/arguments/door.js';
 import { checks, invalidArgument } from '../member/arguments/kinds.js';
 import { LIVE_OPTIONS, type LiveOptions } from '../member/arguments/live-options.js';
 import { closeOptions } from '../member/arguments/member.js';
@@ -11,9 +10,8 @@ import type { BareMember, Cluster, Member, MemberDoor, MemberMetrics } from '../
 import { until } from '../member/interface/cancellation.js';
 import { openError } from '../member/interface/member-errors.js';
 import { openLasting } from '../member/lasting/lasting-member.js';
-import { ownerDoor } from '../member/owner-door.js';
+import { ownerDoor, servedDoor } from '../member/owner-door.js';
 import { openStandalone as openStandaloneMember, type StandaloneOptions } from '../member/standalone.js';
-import type { ServedDoor } from '../member/user-door.js';
 import { type ClusterOptions, memberOptions } from './addresses.js';
 import { MemberBackend, type MemberBackendOptions } from './backend.js';
 import { checkRanges, declareAuth } from './declared-auth.js';
@@ -63,7 +61,7 @@ export class MemberStore extends Store implements Member {
    */
   configure(options: LiveOptions): void {
     const given = Object.entries(checks.record(LIVE_OPTIONS)('', options)).filter(([, value]) => value !== undefined);
-    const door = directDoor(this.door) as ServedDoor;
+    const door = servedDoor(this.door);
     if (door.configure === undefined) throw invalidArgument('a standalone store has no limits to configure');
     door.configure(Object.fromEntries(given));
   }
@@ -109,7 +107,7 @@ export async function open(options: ClusterOptions): Promise<MemberStore> {
     await member.close();
     throw openError(error, signal);
   }
-  const door = directDoor(member.door) as ServedDoor;
+  const door = servedDoor(member.door);
   const repeated = new RepeatedCalls({
     clock: systemClock,
     timeoutMs: requestTimeoutMs,

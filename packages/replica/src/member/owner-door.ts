@@ -5,9 +5,17 @@ import { directDoor } from './arguments/door.js';
 import type { MemberDoor } from './interface/api.js';
 import { type ServedDoor, UserDoor } from './user-door.js';
 
+/**
+ * Like directDoor(), but typed with the methods and fields that only this repository's packages use. A program may pass a door of its own, which is
+ * why ServedDoor declares its additions as optional.
+ */
+export function servedDoor(door: MemberDoor): ServedDoor {
+  return directDoor(door) as ServedDoor;
+}
+
 /** Returns the door of the member's owner. Like directDoor(), this door neither validates arguments nor copies bytes. */
 export function ownerDoor(door: MemberDoor): ServedDoor {
-  return new UserDoor(directDoor(door) as ServedDoor, SYSTEM);
+  return new UserDoor(servedDoor(door), SYSTEM);
 }
 
 /** Returns the member's own store, whichever door this is. That store checks no permission. */

@@ -5,8 +5,8 @@
 
 import { COSTLY_BYTES, turns } from '@quorate/grpc';
 import type { Cluster, Kv, ServedDoor, UserDoor } from '@quorate/replica';
-import { directDoor, kvThrough, type Limits, type Member } from '@quorate/replica';
-import { clusterThrough } from '@quorate/replica/serving';
+import { kvThrough, type Limits, type Member } from '@quorate/replica';
+import { clusterThrough, servedDoor } from '@quorate/replica/serving';
 import type { Audit } from '../auth/audit.js';
 import type { Callers } from '../auth/callers.js';
 import type { RequestLimits } from '../auth/request-limits.js';
@@ -111,7 +111,7 @@ export class HttpApi implements RequestHandler {
   attach(member: Member, founders?: readonly unknown[]): void {
     this.#member = member;
     const { limits, traffic } = this.#options;
-    const door = directDoor(member.door) as ServedDoor;
+    const door = servedDoor(member.door);
     const { reports } = door;
     this.#reports = reports;
     if (reports)

@@ -1,5 +1,7 @@
 /** Passes changed settings to the parts of a running server. */
-import { directDoor, type Limits, type Member, type ServedDoor } from '@quorate/replica';
+
+import type { Limits, Member } from '@quorate/replica';
+import { servedDoor } from '@quorate/replica/serving';
 import { memoryThere } from '@quorate/replica/starting';
 import type { AuditLog } from '../auth/audit.js';
 import { type RequestLimits, ratesOf } from '../auth/request-limits.js';
@@ -74,6 +76,6 @@ export class ServerSettings implements Reconfigurable {
   #limitMember(): void {
     if (this.#member === undefined) return;
     const { quotaBytes = this.#parts.quotaBytes, userLeasesMax } = this.#config;
-    (directDoor(this.#member.door) as ServedDoor).configure?.({ quotaBytes, userLeasesMax });
+    servedDoor(this.#member.door).configure?.({ quotaBytes, userLeasesMax });
   }
 }

@@ -7,8 +7,8 @@
 
 import type { IncomingMessage } from 'node:http';
 import { type ClientGate, inDoubt } from '@quorate/core';
-import { directDoor, type Member, type ServedDoor, type UserDoor } from '@quorate/replica';
-import { storeError, toError } from '@quorate/replica/serving';
+import type { Member, ServedDoor, UserDoor } from '@quorate/replica';
+import { servedDoor, storeError, toError } from '@quorate/replica/serving';
 import type { PageSession } from '@quorate/ui/protocol/session';
 import { admit, type ServerGuards } from '../auth/admit.js';
 import { auditTrail } from '../auth/audit-trail.js';
@@ -94,7 +94,7 @@ export class MemberCalls {
     const member = this.#options.member();
     if (member === undefined)
       throw new CallError(503, 'starting', 'this member is starting, or looking for its cluster');
-    const door = directDoor(member.door) as ServedDoor;
+    const door = servedDoor(member.door);
     const gate = callers.gateOf(door);
     const serve = (): Promise<void> =>
       this.#serve(visit, (body) => this.#run(visit, body, { door, gate, cluster: member.cluster }));
@@ -176,7 +176,7 @@ export class MemberCalls {
       if (call.purpose !== 'status') {
         await catchUp(door);
         const interrupt = (): void => exchange.interrupt(503, 'no-leader', inDoubt.message);
-        forgetQuarantine = (directDoor(member.door) as ServedDoor).onQuarantine?.(interrupt);
+        forgetQuarantine = servedDoor(member.door).onQuarantine?.(interrupt);
       }
       // Join the wait queue only after catching up, so that a call that waits for a leader does not block the others.
       const work = async (): Promise<void> => {

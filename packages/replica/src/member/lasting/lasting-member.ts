@@ -2,15 +2,14 @@
  * Keeps a program's member object usable across a repair. When the member behind it halts because it differs from the majority, this object
  * opens the data directory again, which repairs it (repair/repair.ts), and turns to the new member.
  */
+
 import { CheckedCluster } from '../arguments/cluster.js';
-import { directDoor } from '../arguments/door.js';
 import { ValidatingMember } from '../arguments/member.js';
 import { memberSettings, type OpenOptions } from '../arguments/options.js';
 import { faultsTo } from '../door.js';
 import { type BareMember, type Cluster, type MemberMetrics, QuorateError } from '../interface/api.js';
 import { open } from '../member.js';
-import { ownerDoor } from '../owner-door.js';
-import type { ServedDoor } from '../user-door.js';
+import { ownerDoor, servedDoor } from '../owner-door.js';
 import { LastingDoor } from './lasting-door.js';
 
 /** Like open(), but the result outlasts the member's repairs. */
@@ -18,13 +17,9 @@ export async function openLasting(options: OpenOptions): Promise<BareMember> {
   const { peer, repair, stopsForRepair, requestTimeoutMs, onFault } = memberSettings(options);
   const first = await open(options);
   if (peer === undefined || !repair || stopsForRepair) return first;
-  const door = new LastingDoor(doorOf(first), { requestTimeoutMs, faulted: faultsTo(onFault) });
+  const door = new LastingDoor(servedDoor(first.door), { requestTimeoutMs, faulted: faultsTo(onFault) });
   const lasting = new LastingMember(first, door, (signal) => open({ ...options, signal }));
   return new ValidatingMember(lasting, ownerDoor(door));
-}
-
-function doorOf({ door }: BareMember): ServedDoor {
-  return directDoor(door) as ServedDoor;
 }
 
 class LastingMember implements BareMember {
@@ -57,7 +52,7 @@ class LastingMember implements BareMember {
         await this.#member.ready();
         return;
       } catch (error) {
-        if (doorOf(this.#member).awaitsRepair !== true && replaced === this.#replaced) throw error;
+        if (servedDoor(this.#member.door).awaitsRepair !== true && replaced === this.#replaced) throw error;
         if (!(await replaced)) throw this.#error ?? error;
       }
     }
@@ -79,7 +74,7 @@ class LastingMember implements BareMember {
   async #replace(): Promise<boolean> {
     const { signal } = this.#closing;
     this.#error = await this.#member.stopped;
-    if (doorOf(this.#member).awaitsRepair !== true) return false;
+    if (servedDoor(this.#member.door).awaitsRepair !== true) return false;
     try {
       signal.throwIfAborted();
       this.#member = await this.#reopen(signal);
@@ -87,7 +82,7 @@ class LastingMember implements BareMember {
       this.#error = signal.aborted ? undefined : (error as Error);
       return false;
     }
-    this.door.follow(doorOf(this.#member));
+    this.door.follow(servedDoor(this.#member.door));
     if (signal.aborted) void this.#member.close();
     // The next round deals with a member that stops before it is ready.
     this.#member.ready().then(

@@ -2,6 +2,7 @@
  * Serves etcd's API for one member, over gRPC and the JSON gateway. Until the member is open, gRPC connections are closed immediately and
  * clients retry.
  */
+
 import type { Socket } from 'node:net';
 import {
   type GrpcServer,
@@ -12,7 +13,8 @@ import {
   ServingStatus,
 } from '@quorate/grpc';
 import type { MethodKind } from '@quorate/proto';
-import { directDoor, type Member, type ServedDoor, type StoreRights } from '@quorate/replica';
+import type { Member, ServedDoor, StoreRights } from '@quorate/replica';
+import { servedDoor } from '@quorate/replica/serving';
 import { readDirectly } from '@quorate/transport/tcp';
 import { CALLER_DEFAULTS, Callers } from '../../auth/callers.js';
 import type { Budget } from '../../budget/budget.js';
@@ -114,7 +116,7 @@ export class EtcdEndpoint {
     const { settings, budget, onFault } = this.#options;
     const { cluster } = member;
     // Use the member's internal interface, whose store has more methods than the public one.
-    const door = directDoor(member.door) as ServedDoor;
+    const door = servedDoor(member.door);
     const owner: EtcdOwner = {
       door,
       cluster,
