@@ -71,15 +71,15 @@ export interface MemberBackendOptions {
   readonly newLeaseId?: () => bigint;
   /** Whether the order of responses must not depend on real time, as in a test store. Default: false. */
   readonly isSimulated?: boolean;
-  /** Runs in the turn of each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
+  /** Runs synchronously with each range read and read-only transaction, before anything is copied. It may throw to refuse the read. */
   readonly checkRead?: (operation: RangeOperation | TxnOperation) => void;
-  /** Makes calls outlast the loss of a leader. @internal */
+  /** Retries calls while the cluster has no leader. @internal */
   readonly repeated?: RepeatedCalls | undefined;
-  /** See ServedDoor. @internal */
+  /** Returns the error of a member that has stopped because its files are lost. @internal */
   readonly fileLoss?: () => Error | undefined;
 }
 
-/** The options of a write. `limits` comes from the dialect of MemberKv. */
+/** The options of a write. Only MemberKv accepts `limits`. */
 type WriteOptions = CallOptions & { readonly limits?: Limits };
 type PutOptions = WriteOptions & { readonly lease?: bigint; readonly ttlMs?: number };
 
@@ -311,7 +311,7 @@ export class MemberBackend implements Backend {
         }
       }, resolve);
     });
-    // A loop of calls that are answered at once would never let the event loop run.
+    // A loop of calls that complete synchronously would never let the event loop run.
     const fairShare = isAnswered ? this.#fairShare : undefined;
     return fairShare === undefined ? answered : answered.then((value) => fairShare.turn().then(() => value));
   }

@@ -50,7 +50,7 @@ export function declareRoot(member: BareMember, password: string | undefined, ve
   });
 }
 
-/** Repeats `attempt` until it succeeds, or fails for a lasting reason. */
+/** Repeats `attempt` until it succeeds, or fails with an error that is not transient. */
 async function persist(member: BareMember, versionWaitMs: number, attempt: () => Promise<void>): Promise<void> {
   await member.ready();
   const deadlineMs = performance.now() + versionWaitMs;

@@ -1,4 +1,4 @@
-/** Reads ranges and the postponed results of transactions in slices, and converts them for the application. */
+/** Reads ranges and large transaction results a bounded slice at a time, and converts them for the application. */
 import type { KeyValue, OperationResult, RangeResult } from '@quorate/api';
 import { tooManyResults } from '@quorate/core';
 import {
@@ -54,7 +54,8 @@ export async function inSlices(
 }
 
 /**
- * Call this in the turn that gave the response. Rejects if the walks return more than `resultsMax` key-values, which would fill the heap.
+ * Reads a large response. Call this synchronously when it arrives. Rejects if its ranges return more than `resultsMax` key-values, which
+ * would fill the heap.
  */
 export async function longResultOf({ response, walks }: LongAnswer, resultsMax: number): Promise<OperationResult> {
   const found = new Map<RangeWalk, KeyValue[]>();

@@ -1,4 +1,7 @@
-/** Repeats the calls of an embedded member until their deadline while it has no leader, and numbers the writes so that each is applied once. */
+/**
+ * Retries the calls of an embedded member until their deadline while it has no leader, and gives each write a request id so that it is
+ * applied once.
+ */
 
 import { type CallOptions, type Clock, type NumberedWrite, Numbering, type Setback } from '@quorate/api';
 import { backoffMs } from '@quorate/api/common';
@@ -17,10 +20,10 @@ import { storeError } from '../member/key-value.js';
 import { ownStoreOf } from '../member/owner-door.js';
 import type { ServedDoor } from '../member/user-door.js';
 
-/** Milliseconds before the second repetition. The pause doubles. */
+/** Milliseconds before the second retry. The pause doubles. */
 const PAUSE_MS = 10;
 const PAUSE_MS_MAX = 200;
-/** Milliseconds by which the attempts end before the caller's own timer, which cannot tell that a write has had no effect. */
+/** Milliseconds by which the attempts end before the caller's own timer, which cannot know that a write has had no effect. */
 const LEAD_MS = 5;
 const PASSING: ReadonlySet<FailureCode> = new Set(['outcome-unknown', 'no-leader', 'not-leader', 'timeout']);
 
@@ -28,7 +31,7 @@ export interface RepeatOptions {
   readonly clock: Clock;
   /** The deadline of a call that has none of its own. */
   readonly timeoutMs: number;
-  /** Whether another member could become the leader. A sole member saves the cost of sessions. */
+  /** Whether another member could become the leader. A sole member saves the cost of write deduplication. */
   hasPeers(): boolean;
   /** Whether the member has not caught up since its start. */
   isBehind(): boolean;
@@ -171,7 +174,7 @@ export class RepeatedCalls {
   }
 }
 
-/** A write without a number is repeated only if it has had no effect. */
+/** Decides whether to retry. A write without a request id is retried only if it has had no effect. */
 function verdictOf(
   setback: Setback | undefined,
   write: NumberedWrite | undefined,
@@ -185,7 +188,8 @@ function verdictOf(
 /** Returns undefined for a success. */
 function setbackOf(door: ServedDoor, result: Result<Response>, isInDoubt: boolean): Setback | undefined {
   if (!result.ok) {
-    // A first attempt fails as `busy`, because a program that writes too fast would otherwise fill its heap with waiting writes.
+    // `busy` is retried only after an unknown outcome, because a program that writes too fast would otherwise fill its heap with waiting
+    // writes.
     const isPassing = PASSING.has(result.code) || (result.code === 'busy' && isInDoubt);
     return { kind: result.outcome === 'unknown' ? 'unknown' : 'refused', isPassing };
   }
@@ -197,7 +201,7 @@ function setbackOf(door: ServedDoor, result: Result<Response>, isInDoubt: boolea
   return { kind: response.code === 'result-not-kept' ? 'unknown' : 'refused', isPassing: false };
 }
 
-/** Returns the failure of a write that may have been applied, with the reason why its repetition has not told. */
+/** Returns the failure of a write that may have been applied, with the reason why its retry failed. */
 function unknownAfter(result: Result<Response>): Result<Response> {
   if (!result.ok && result.outcome === 'unknown') return result;
   const response = result.ok ? result.value : undefined;

@@ -152,7 +152,8 @@ export class MemberCluster implements Cluster {
         return;
       }
       this.#client.vouch((caller) => {
-        // A leader below SINCE.membershipCallers judges nobody, so the check that vouch() has just made must suffice.
+        // Below the cluster version SINCE.membershipCallers, the leader authorizes no caller, so the check that vouch() has just made must
+        // suffice.
         if (!caller.ok) done(caller);
         else if (replica.state.store.clusterVersion < SINCE.membershipCallers) replica.administer(operation, done);
         else replica.administer({ ...operation, caller: caller.value }, done);

@@ -61,7 +61,7 @@ export class MemberTimes implements WorkListener {
   #lastCompactionMs: number | undefined;
   /** Number of slow syncs in a row. */
   #slowSyncs = 0;
-  /** See MemberStatus. */
+  /** Milliseconds of the last sync of the log, while the disk counts as slow. */
   slowSyncMs: number | undefined;
 
   readonly synced = (milliseconds: number): void => {

@@ -28,7 +28,7 @@ import { start } from './start/start.js';
 
 /**
  * Opens a member on a data directory. If the directory is empty, the member creates or joins a cluster. With `mayAttach`, the directory's
- * lock tells other processes that the caller will let them attach to the member.
+ * lock shows other processes that the caller will let them attach to the member.
  */
 export async function open(
   options: OpenOptions,
@@ -38,7 +38,8 @@ export async function open(
   try {
     return await openOnce(settings, mayAttach);
   } catch (error) {
-    // A member may learn from its own log that it differs, and halt before it is open. The next start repairs it.
+    // A member may learn from its own log that its state differs from the majority's, and halt before it is open. The next start repairs
+    // it.
     if (!settings.repair || !(error instanceof QuorateError) || error.code !== 'corrupt') throw error;
     return await openOnce(settings, mayAttach);
   }
@@ -112,7 +113,7 @@ async function openIn(
     { ...settings, disk: folder.disk, transport, trace },
     () => start(booting(), { ...settings, folder, transport, listen: addresses, hasFixedPort, readBackup }),
   );
-  // Write the guard only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
+  // Write the file that keeps etcd out only now: earlier, it could land among etcd's files, in a directory that boot() refuses.
   guardFromEtcd(folder.path);
   const { clusterId, memberId, instance } = identity;
   return await RunningMember.start(

@@ -13,7 +13,10 @@ export function servedDoor(door: MemberDoor): ServedDoor {
   return directDoor(door) as ServedDoor;
 }
 
-/** Returns the door of the member's owner. Like directDoor(), this door neither validates arguments nor copies bytes. */
+/**
+ * Returns the door for the member's own process, with every permission. Like directDoor(), this door neither validates arguments nor copies
+ * bytes.
+ */
 export function ownerDoor(door: MemberDoor): ServedDoor {
   return new UserDoor(servedDoor(door), SYSTEM);
 }

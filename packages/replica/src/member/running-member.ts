@@ -73,7 +73,7 @@ export interface RunningOptions extends MemberSettings {
   readonly listen: string | undefined;
   readonly alsoListen: readonly string[];
   readonly transport: Transport;
-  /** See ReplicaOptions. */
+  /** The data directory's instance id, if the member's id comes from a static member list. See ReplicaOptions. */
   readonly directoryOfGivenId: string | undefined;
   readonly instance: string;
   readonly trace: Journal;
@@ -318,7 +318,7 @@ export class RunningMember implements BareMember {
     try {
       await requestRepair(this.#folder.disk, this.#options, this.#haltError?.message ?? '');
     } catch (error) {
-      // The owner must not open the member again, because it would only halt again.
+      // The process must not open the member again, because it would only halt again.
       this.door.awaitsRepair = false;
       this.#haltError = openError(error, undefined);
     }

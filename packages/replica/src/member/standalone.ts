@@ -177,7 +177,8 @@ export class Standalone implements BareMember {
     this.#store.numbered.expire();
     const applied = this.#store.apply(command, Number.POSITIVE_INFINITY, mayPostpone);
     const { response, events, isPartial, deferred, walks } = applied;
-    // Watchers and the sweep change the store before the caller gets the walks.
+    // Pin the data of the unread ranges, because watchers and the removal of compacted versions change the store before the caller reads
+    // them.
     for (const walk of walks?.values() ?? []) walk.keep(true);
     count(this.#counters, { kind: operation.kind, response, events });
     if (operation.kind === 'raise-revision') this.#watches.replaced();

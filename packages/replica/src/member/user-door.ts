@@ -61,6 +61,7 @@ type Done = (result: Result<Response>) => void;
 
 export type LongWaiter = PutWaiter & Pick<CommandWaiter, 'long'>;
 
+/** A member's door with the additions that Quorate's own servers use. */
 export interface ServedDoor extends MemberDoor {
   /** Set until the member has caught up once since its start. */
   readonly behind?: Behind | undefined;
@@ -74,7 +75,7 @@ export interface ServedDoor extends MemberDoor {
   readonly awaitsRepair?: boolean | undefined;
   /** Whether the cluster has other members. A user's door lacks this field. @internal */
   readonly hasPeers?: boolean | undefined;
-  /** Returns the marks of the members' data directories, as text. @internal */
+  /** Returns the ids of the members' data directories, as text. @internal */
   instances?(): string[] | undefined;
   /** Whether the member was added as a voter, and is a learner only until it has caught up. @internal */
   awaitsPromotion?(): boolean | undefined;
@@ -82,9 +83,14 @@ export interface ServedDoor extends MemberDoor {
   isRemoved?(): boolean | undefined;
   /** Changes the options that `changes` has. An undefined value restores the default. A user's door lacks this method. @internal */
   configure?(changes: LiveOptions): void;
-  /** Like onStop(), for the moment at which a check finds the member to differ. The member's watchers get no events from then on. @internal */
+  /**
+   * Like onStop(), for the moment at which a check finds that the member's state differs from the majority's. The member's watchers get no
+   * events from then on. @internal
+   */
   onQuarantine?(listener: () => void): () => void;
-  /** The room until `revision` may be compacted, by this member's settings. Undefined if the member never compacts by itself. @internal */
+  /**
+   * The headroom until `revision` may be compacted, by this member's settings. Undefined if the member never compacts by itself. @internal
+   */
   historyRoomOf?(revision: number): HistoryRoom | undefined;
   store(): ServedStore;
   /** `encode` selects another format than Quorate's. */
@@ -144,7 +150,10 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
     return isEnabled && (revision < (users.get(caller.user)?.passwordRevision ?? 0) || this.hasOldKey);
   }
 
-  /** Whether a stream's caller must log in again: its login is over, or the stream began before authentication was enabled. @internal */
+  /**
+   * Whether a stream's caller must log in again: its credentials were replaced, or the stream began before authentication was enabled.
+   * @internal
+   */
   get isOutdated(): boolean {
     return this.#isLoginOver || (this.#author === undefined && this.#door.rights().auth.isEnabled);
   }
@@ -215,8 +224,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
 
   /**
    * Checks permissions before proposing, to keep denied commands out of the log. A denial may be out of date, because this member may not
-   * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again.
-   * A large lease without a known verdict is left to the check on apply, because nothing paces the checks here.
+   * have applied a recent grant yet. So after a denial, this method catches up with a linearizable read and checks again. A lease with many
+   * keys and no cached result is left to the check on apply, because nothing limits the rate of the checks here.
    */
   #proposeIfPermitted(demand: Demand, command: Uint8Array, waiter: LongWaiter): void {
     const mustCatchUp = this.#caller !== undefined && ADMINISTRATIVE.has(demand.kind);
@@ -240,8 +249,8 @@ export class UserDoor extends ForwardingDoor implements ServedDoor {
       done: (result) => {
         const code = result.ok && result.value.kind === 'error' ? result.value.code : undefined;
         const isOld = code === 'auth-old' || (code === 'user-empty' && author === undefined && this.#isOwner);
-        // The store answers `auth-old` if users or roles changed while the command was in flight, and `user-empty` if authentication was
-        // enabled meanwhile. The command was not applied, so a retry is safe.
+        // The store responds with `auth-old` if users or roles changed while the command was in flight, and `user-empty` if authentication
+        // was enabled meanwhile. The command was not applied, so a retry is safe.
         //
         // A retry is pointless for a caller with a JSON Web Token. The token was issued before the change, so the store would reject it
         // again.

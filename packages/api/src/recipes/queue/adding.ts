@@ -19,9 +19,9 @@ export interface Addition {
   readonly token: string | undefined;
   /** The operations that put the job into the queue. */
   readonly success: readonly Operation[];
-  /** True if the write must not look for a receipt with the job's id. */
+  /** True if the write must not check the job's deduplication key (receipts.ts). */
   readonly ignoresReceipt?: true;
-  /** True if the job's caller may repeat it apart from the others in its write. Otherwise the first job's receipt stands for all. */
+  /** True if the job's caller may retry it apart from the others in its write. Otherwise the first job's deduplication key covers all. */
   readonly hasOwnCaller?: true;
 }
 
@@ -34,7 +34,7 @@ export interface AddResult {
 
 type PartResult = Pick<TxnResult, 'succeeded' | 'results'>;
 
-/** All tokens have one length, so that a job at the size limit is always taken or always refused. */
+/** All tokens have one length, so that a job at the size limit is always accepted or always refused. */
 export function newToken(store: BasicStore): string {
   return Math.floor(store.random() * 36 ** 8)
     .toString(36)
@@ -70,8 +70,8 @@ function homesOf(keys: QueueKeys, id: string): readonly string[] {
 }
 
 /**
- * Adds one job. A producer's user may have permissions on the job's homes alone, and so none on receipts. `named` then returns the job as
- * if the caller had given its id, which a worker remembers.
+ * Adds one job. A producer's user may have permissions only on the job's own keys, and none on deduplication keys (receipts.ts). The
+ * fallback is `withExplicitId`: the job as if the caller had chosen its id, so that the worker remembers the id when the job is done.
  */
 export async function addJob(
   store: BasicStore,
@@ -110,7 +110,10 @@ export async function addGathered(
   }
 }
 
-/** Adds jobs with different ids in one transaction. Unlike commit(), the write leaves the store's reserve to workers. */
+/**
+ * Adds jobs with different ids in one transaction. Unlike commit(), the write does not use the space that a full store reserves for
+ * workers.
+ */
 export async function addJobs(
   store: BasicStore,
   keys: QueueKeys,
@@ -133,7 +136,7 @@ export async function addJobs(
   });
 }
 
-/** Writes one part for each job with a caller's id, and a last part for all other jobs. */
+/** Writes one nested transaction for each job whose id the caller chose, and a last one for all jobs with random ids. */
 async function write(
   store: BasicStore,
   keys: QueueKeys,
@@ -173,7 +176,7 @@ async function write(
 }
 
 async function send(store: BasicStore, parts: readonly Transaction[], bounds: Bounds): Promise<readonly PartResult[]> {
-  // The conditions make the write safe to repeat, so a client need not wait for a silent member's response.
+  // The conditions make the write safe to repeat, so a client need not wait for an unresponsive member.
   const options = { ...bounds, isRepeatedByCaller: true };
   const writes = BasicStore.writesOf(store);
   if (parts.length === 1) return [await writes.run(parts[0] as Transaction, options)];

@@ -6,9 +6,9 @@ import type { BasicStore } from '../../store/basic-store.js';
 import { type Addition, type AddResult, addJobs } from './adding.js';
 import type { QueueKeys } from './keys.js';
 
-/** Most jobs in one transaction, and most operations. etcd allows 128, and the receipt needs a few. */
+/** Maximum number of jobs, and of operations, in one transaction. etcd allows 128 operations, and the deduplication key needs a few. */
 const OPERATIONS_MAX = 100;
-/** Most bytes of jobs in one transaction, unless a single job has more. */
+/** Maximum bytes of jobs in one transaction, unless a single job has more. */
 const BYTES_MAX = 512 * 1024;
 
 export async function addInBatches(
@@ -46,7 +46,7 @@ function batchOf(jobs: readonly Addition[]): readonly Addition[] {
   return jobs.slice(0, ids.size);
 }
 
-/** Any other outcome than `unknown` says that nothing was written, so it holds only for the first transaction. */
+/** Adds to an error how many jobs were written. The outcome becomes `unknown`, because any other would say that nothing was written. */
 function withProgress(error: unknown, done: number, sent: number, all: number): unknown {
   if (!(error instanceof StoreError) || (done === 0 && error.outcome !== 'unknown')) return error;
   const doubt = error.outcome === 'unknown' ? `, the next ${sent} may be` : '';

@@ -35,7 +35,7 @@ export interface Choice {
   readonly modRevision: number;
   /** The permit of the rate limit that the claim takes, or 0. */
   readonly permit: number;
-  /** True if the claim also takes the group's turn, from the job whose result is in the same write. */
+  /** True if the job is next in its group, and takes over the group lock from the job whose result is in the same write. */
   readonly isSuccessor?: boolean;
 }
 
@@ -55,14 +55,14 @@ export interface DoneJob {
   readonly kept: Uint8Array | undefined;
 }
 
-/** A job that is done, and the job that its slot runs next. */
+/** A finished job, and the job that the worker claims in the same transaction to run next. */
 export interface JobStep extends DoneJob {
   readonly next: Choice;
 }
 
-/** The slot of a running job, for which the write of a failure or a completion also claims the next job. */
+/** Callbacks that let the write of a job's failure or completion also claim the worker's next job. */
 export interface NextJob {
-  /** Chooses the job, and takes the slot out of `slots`. A successor needs a result that ends the group's turn. */
+  /** Chooses the next job, and removes this entry from `slots`. `allowSuccessor` is true if the write releases the job's group lock. */
   choose(maySucceed: boolean): Choice | undefined;
   /** Gets the claim, or undefined if another worker has won the job. It is not called if the write has failed. */
   taken(claim: Claim | undefined): void;
@@ -71,15 +71,15 @@ export interface NextJob {
 /** Where a job goes after a failed attempt. */
 export type FailedJobMove = { readonly retryAfterMs: number } | { readonly keepMs: number | undefined };
 
-/** Shortest time in milliseconds between two warnings of a worker about a lack of room. */
+/** Shortest time in milliseconds between two warnings of a worker about a lack of space in the store. */
 const WARNING_MS = 60_000;
 
 export class Claims {
-  /** The slots of the running jobs. */
+  /** For each running job, the callbacks that choose and receive the job to run after it. */
   readonly slots: Map<Claim, NextJob> = new Map();
   /** True once a request that claims jobs has failed with an unknown outcome. */
   #mayHoldUnknown = false;
-  /** True once this worker may have met a postponed job. Until then, a plain result requires that its job has no such mark to delete. */
+  /** True once this worker may have run a postponed job. Until then, finishing a job only checks that it has no `postponed` marker. */
   #expectsPostponed = false;
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
@@ -109,7 +109,7 @@ export class Claims {
     return { id, lease, company, crashes, modRevision: job.modRevision, permit: 0, revision, stored: job.value };
   }
 
-  /** Gives back the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
+  /** Releases the claims whose responses were lost. Their jobs have not started, but the end of the lease would count as their crash. */
   async giveBackUnknown(lease: Lease, known: ReadonlyMap<string, unknown>): Promise<void> {
     if (!this.#mayHoldUnknown) return;
     const [prefix, { signal }] = [this.#keys.of('claims', ''), lease];
@@ -151,7 +151,7 @@ export class Claims {
   /** Deletes a job that is done, and remembers its id. A worker that has lost its claim may still do so until another starts the job. */
   async finish(done: DoneJob): Promise<void> {
     const { claim } = done;
-    // The last write below has its operations in both branches, and would so carry a kept job twice.
+    // The last write below has its operations in both branches, and so would carry the result record twice.
     if (done.kept !== undefined && (await this.finishWith(done, new Effects()))) return;
     const write = async (lease: bigint): Promise<TxnResult> => {
       const finishing = this.#finishing({ ...done, kept: undefined }, lease);
@@ -167,8 +167,8 @@ export class Claims {
   }
 
   /**
-   * Like finish(), with the handler's writes, whose puts get no reserve. Rejects if the store refuses them, or if one of their conditions is
-   * false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
+   * Like finish(), with the handler's writes, whose puts may not use the store's reserved space. Rejects if the store refuses them, or if
+   * one of their conditions is false. Returns false if the job has changed, as it has when the write is repeated after a lost response.
    */
   async finishWith(done: DoneJob, { conditions, operations, mayNeedSpace }: Effects): Promise<boolean> {
     const { claim } = done;
@@ -200,8 +200,9 @@ export class Claims {
   }
 
   /**
-   * Ends a claim without counting its attempt. The job then waits for `delayMs`. A `reason` goes into a mark, whose revision sends the
-   * job to the back for later dispatchers too. The job itself is written again only to keep its count of crashes.
+   * Ends a claim without counting its attempt. The job then waits for `delayMs`. A `reason` goes into the `postponed` marker, whose
+   * revision sends the job to the back of the queue for later dispatchers too. The job itself is written again only to keep its count of
+   * crashes.
    */
   async giveBack(claim: Claim, delayMs = 0, reason?: string): Promise<void> {
     const { id, stored, crashes } = claim;
@@ -220,7 +221,10 @@ export class Claims {
     await this.record(claim, { ...counted, error: reason ?? counted.error }, { retryAfterMs: delayMs });
   }
 
-  /** Deletes the mark by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet finish. */
+  /**
+   * Deletes the marker by which the claim's end would count as a crash. The claim stays, because its handler still runs, and may yet
+   * finish.
+   */
   async excuse(claim: Claim): Promise<void> {
     this.#excused.add(claim);
     const deletion = op.delete(this.#keys.mark(claim.company, claim.id));
@@ -248,7 +252,7 @@ export class Claims {
       return await this.#ifMine(claim, [...moving(job), ...ending]);
     } catch (error) {
       if (!(error instanceof StoreError) || error.kind !== 'invalid') throw error;
-      // The job is close to the size limit. Without its error and times, and with few other keys, it needs less room than add() did.
+      // The job is close to the size limit. Without its error and times, and with few other keys, it needs less space than add() did.
       const bare = {
         ...job,
         error: undefined,
@@ -281,12 +285,12 @@ export class Claims {
     });
   }
 
-  /** Calls `write` with the lease for the ids of finished jobs, if any of them is remembered. */
+  /** Calls `write` with the lease for `done` keys, which detect duplicate ids. Jobs with random ids need no such key. */
   #remembering(done: readonly DoneJob[], write: (lease: bigint) => Promise<TxnResult>): Promise<TxnResult> {
     return done.every(({ job }) => job.randomId === true) ? write(0n) : this.#queue.memory.use(() => ({}), write);
   }
 
-  /** A write that leaves more data behind gets no reserve, which the workers of all queues need to work a full store off. */
+  /** A write that grows the store may not use its reserved space, which the workers of all queues need to drain a full store. */
   #write(compare: readonly Condition[], success: readonly Operation[], isGrowing: boolean): Promise<TxnResult> {
     if (!isGrowing) return commit(this.#store, compare, success);
     return BasicStore.writesOf(this.#store).run({ compare, success, failure: [] }, patient({}));
@@ -299,7 +303,9 @@ export class Claims {
     warn(`a worker of ${this.#keys.name} ${what}`, error.message);
   }
 
-  /** Sends a result, the first time with the slot's next claim as its last operation. With `done`, both are in a nested transaction. */
+  /**
+   * Writes a job's result. The first try also claims the next job, as its last operation. With `done`, both are in a nested transaction.
+   */
   async #withNext(
     claim: Claim,
     done: DoneJob | undefined,
@@ -315,7 +321,7 @@ export class Claims {
       if (succeeded) slot.taken(claimIn(next, written.revision, results.at(-1)));
       return written;
     } catch (error) {
-      // The store may have refused only the claim: it needs room and a lease, and makes the request larger.
+      // The store may have refused only the claim: it needs space and a lease, and makes the request larger.
       if (!(error instanceof StoreError) || error.outcome === 'unknown' || isPassing(error)) throw error;
       return await write(undefined, []);
     }
@@ -328,7 +334,7 @@ export class Claims {
     });
   }
 
-  /** Only the winner of a claim reads the job, so its value travels once. */
+  /** Returns the operation that claims a job. Only the worker that wins the claim reads the job, so its value is sent once. */
   #taking({ id, lease, company, crashes, modRevision, permit, isSuccessor }: Choice, done?: DoneJob): Operation {
     const keys = this.#keys;
     const [at, claim] = [keys.of('jobs', id), keys.of('claims', id)];
@@ -371,12 +377,12 @@ export class Claims {
       ...(job.randomId === true ? [] : [op.put(keys.of('done', id), job.token ?? '', { lease })]),
       ...this.#keeping(id, kept),
       ...this.#releasing(claim),
-      // The claim of a successor ends the turn itself, because a transaction may not both delete and put a key.
+      // If the group's next job is claimed too, that claim handles the group lock: a transaction may not both delete and put a key.
       ...leaving(keys, id, next?.isSuccessor ? { ...job, group: undefined } : job),
     ];
   }
 
-  /** An earlier job with the same id may still be kept, and its result must not pass for this job's. */
+  /** Stores the result record. Without one, deletes the record of any earlier job with this id, which would be mistaken for this job's. */
   #keeping(id: string, kept: DoneJob['kept']): readonly Operation[] {
     const { keys, keepDoneMs: ttlMs } = this.#queue;
     if (ttlMs === undefined) return [];
@@ -406,7 +412,7 @@ export class Claims {
     return written !== undefined && (written.succeeded || isUnknown);
   }
 
-  /** Repeats the write of an attempt's result until the store is closed, and warns if that was too soon. */
+  /** Retries the write of an attempt's result. Warns if the store is closed before the write succeeds. */
   async #recording(
     claim: Claim,
     write: () => Promise<TxnResult>,
@@ -420,7 +426,7 @@ export class Claims {
     return undefined;
   }
 
-  /** Lets the group go on, if the job was removed while it ran (removal.ts). */
+  /** Releases the group lock that a job still holds if it was removed while it ran (removal.ts). */
   async #endKeptTurn({ stored, lease, revision }: Claim): Promise<void> {
     const group = unparsedJobIn(stored)?.group;
     if (group === undefined) return;
@@ -450,8 +456,8 @@ export class Claims {
 }
 
 /**
- * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which follows the date. A granted lease would stand
- * still while the store is closed.
+ * Returns the leases of a queue's `done` keys. Each is the lease of a key with `ttlMs`, which expires by the wall clock. A granted lease
+ * would not count down while the store is closed.
  */
 export function memoryOf(store: BasicStore, keys: QueueKeys, rememberMs: number): Memory {
   const grant = async (ttlMs: number): Promise<bigint> => {
@@ -462,7 +468,7 @@ export function memoryOf(store: BasicStore, keys: QueueKeys, rememberMs: number)
   return new Memory(grant, store.clock, rememberMs);
 }
 
-/** Moves the crashes from a job's marks into the job. */
+/** Returns the job with the crashes that its marker keys have counted added to its own fields. */
 export function withCrashes(job: StoredJob, { alone, shared }: Crashes): StoredJob {
   const excused = (job.excused ?? 0) + shared;
   const error = alone > 0 ? CRASHED : job.error;
@@ -477,7 +483,7 @@ export function delaying(store: BasicStore, keys: QueueKeys, id: string, delayMs
   ];
 }
 
-/** Returns the operations for a job that leaves the queue: they delete the mark of its priority, and end its turn in its group. */
+/** Returns the operations for a job that leaves the queue: they delete its priority marker, and release its group lock. */
 export function leaving(keys: QueueKeys, id: string, { priority = 0, group }: Omit<StoredJob, 'value'>): Operation[] {
   const operations = priority === 0 ? [] : [op.delete(keys.priority(priority, id))];
   if (group !== undefined) operations.push(endingTurn(keys.line(group), id));

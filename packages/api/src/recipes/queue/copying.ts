@@ -6,7 +6,7 @@
  */
 
 const GROUPS = '/.queue/groups/';
-/** Most digits of a position key's value. */
+/** Maximum digits of a position key's value. */
 const DIGITS_MAX = 20;
 /** Length of a time in milliseconds since 1970. */
 const DUE_DIGITS = 13;
@@ -45,7 +45,7 @@ export function inGroupOrder<Item>(items: readonly Item[], keyOf: (item: Item) =
     .map(({ item }) => item);
 }
 
-/** Changes all jobs at once, except that the jobs of one group follow each other. */
+/** Changes all jobs concurrently, except that the jobs of one group are changed one after another. */
 export function changeInOrder<Job extends { readonly group?: string | undefined }>(
   jobs: readonly Job[],
   change: (job: Job) => Promise<boolean>,
@@ -75,7 +75,7 @@ export function dueMsOf(past: {
   return /^\d+$/.test(text) ? Number(text) : undefined;
 }
 
-/** Returns the TTL of a delay that is written now. Its time may have passed since the comparison. */
+/** Returns the TTL of a delay that is written now. The due time may have passed meanwhile. */
 export function ttlMsUntil(dueMs: number): number {
   return Math.max(1, dueMs - Date.now());
 }

@@ -8,12 +8,12 @@ import { op } from '../../store/operations.js';
 import { isGap, isPassing, persist } from '../retry.js';
 import type { QueueKeys } from './keys.js';
 
-/** Milliseconds after which the jobs are read again. A client leaves a frozen member much sooner for a read than for a quiet watch. */
+/** Milliseconds after which the jobs are read again. A read detects a frozen member much sooner than an idle watch does. */
 const REREAD_MS = 1_000;
 const REREAD_MS_MAX = 8_000;
 /** Shortest pause in milliseconds for each awaited job, so that the rate of reads has a limit however many jobs there are. */
 const REREAD_MS_PER_JOB = 2;
-/** Most jobs in one read. etcd allows 128 operations. */
+/** Maximum jobs in one read. etcd allows 128 operations. */
 const READ_MAX = 100;
 
 interface Waiter {
@@ -38,7 +38,7 @@ class Departures {
   /** The waiters, by the keys of their jobs. */
   readonly #waiters = new Map<string, Set<Waiter>>();
   readonly #ended = new AbortController();
-  /** Number of rounds since the last waiter came. */
+  /** Number of rereads since the last waiter was added. The pause between rereads grows with it. */
   #quietRounds = 0;
   #readMax = READ_MAX;
 

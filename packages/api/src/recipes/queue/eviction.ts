@@ -1,9 +1,9 @@
 /**
- * Deletes a queue's oldest results while the store is nearly full, so that they do not take the room of new jobs and other keys.
+ * Deletes a queue's oldest results while the store is nearly full, so that they do not take the space of new jobs and other keys.
  *
- * The history goes first, and only live data makes results go. Two old results go for each new one, because etcd counts a deleted result
- * until a compaction, so its size does not show when enough have gone. A store that has filled up anyway takes no job and so gets no
- * result: there, a timer goes on deleting.
+ * The history is compacted first, and results are evicted only if live data fills the store. Two old results are evicted for each new one,
+ * because etcd counts a deleted result until a compaction, so its size does not show when enough have gone. A store that has filled up
+ * anyway takes no job and so gets no result: there, a timer goes on deleting.
  */
 import { BasicStore } from '../../store/basic-store.js';
 import { op, when } from '../../store/operations.js';
@@ -11,9 +11,9 @@ import { isPassing, warn } from '../retry.js';
 import { SORT_DEADLINE_MS } from './dispatch/pages.js';
 import { type QueueKeys, RESULTS } from './keys.js';
 
-/** Share of the quota in live data above which results go. */
+/** Share of the quota in live data above which results are evicted. */
 const NEARLY_FULL = 0.8;
-/** Share of the quota above which a store that was full still refuses writes, and the share of the results that then go in each pause. */
+/** Share of the quota above which a store that was full still refuses writes, and the share of the results evicted at each check then. */
 const STILL_FULL = 0.9;
 const STILL_FULL_SHARE = 1 / 8;
 /** Share of the quota above which the history of a store beyond STILL_FULL is worth a compaction. */
@@ -29,10 +29,10 @@ const SPARED_QUOTA_SHARE = 0.03;
 /** Number of recent results from which the size of all is estimated, and the rough size of a result's key and records in bytes. */
 const SAMPLE_MAX = 256;
 const OVERHEAD_BYTES = 200;
-/** Smallest share of the results that go at a time, because the store visits all results to find the oldest. */
+/** Smallest share of the results that are evicted at a time, because the store visits all results to find the oldest. */
 const EVICTED_SHARE = 1 / 32;
 const EVICTED_MAX = 50_000;
-/** Most deletions in one transaction. etcd allows 128 operations. */
+/** Maximum deletions in one transaction. etcd allows 128 operations. */
 const BATCH_MAX = 100;
 /** Shortest time in milliseconds between two warnings. */
 const WARNING_MS = 60_000;
@@ -55,7 +55,7 @@ export class Eviction {
     this.#keys = keys;
   }
 
-  /** Reports a new result of this size, and makes room in the background. */
+  /** Reports a new result of this size, and evicts old ones if necessary, in the background. */
   add(bytes: number): void {
     this.#bytes += bytes;
     this.#owed += 2;
@@ -128,7 +128,10 @@ export class Eviction {
         .commit({ signal });
   }
 
-  /** Deletes a key that never exists, with the reserve. Unlike compact(), this needs no root, and the leader considers slow watches. */
+  /**
+   * Prompts a compaction by deleting a key that never exists, with `useReserve`. Unlike compact(), this needs no root, and the leader
+   * considers slow watches.
+   */
   async #requestCompaction(): Promise<void> {
     const request = { success: [op.delete(this.#keys.of(RESULTS, ''))], useReserve: true };
     await BasicStore.backendOf(this.#store).txn(request, { signal: this.#store.closing });

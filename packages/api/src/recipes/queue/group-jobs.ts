@@ -7,7 +7,7 @@ import { unparsedJobIn } from './keys.js';
 /** Number of stored jobs in one request. */
 const PAGE_KEYS = 100;
 
-/** Returns the ids of a group's running, waiting and delayed jobs, in the order of their turns. */
+/** Returns the ids of a group's running, waiting and delayed jobs, in the order in which they run. */
 export async function idsInLine(store: BasicStore, line: string, call: CallOptions): Promise<string[]> {
   const places = [];
   for await (const { key, value, modRevision } of store.kv.scan({ prefix: line, ...call })) {
@@ -19,7 +19,7 @@ export async function idsInLine(store: BasicStore, line: string, call: CallOptio
     .map(({ id }) => id);
 }
 
-/** Returns the ids of a group's jobs below `prefix`, oldest first. A job that has ended is in no line, so all jobs there are read. */
+/** Returns the ids of a group's jobs below `prefix`, oldest first. A job that has ended has no position key, so all jobs there are read. */
 export async function endedIdsOf(
   store: BasicStore,
   prefix: string,

@@ -68,7 +68,7 @@ export interface QueuedJob<Type> {
   readonly attempts?: number;
   /** The handler's return value, if the job is done. */
   readonly result?: unknown;
-  /** Message of the last error, also one that has put the job off. A job that is done has one only if its result could not be kept. */
+  /** Message of the last error, also one that has postponed the job. A job that is done has one only if its result could not be kept. */
   readonly error?: string;
   readonly addedAt?: number;
   /** Time of the last failure. */
@@ -82,7 +82,7 @@ export interface QueuedJob<Type> {
 
 /** Number of jobs that a listing reads at a time. */
 const READ_AHEAD = 16;
-/** Most workers that are read. */
+/** Maximum workers that are read. */
 const WORKERS_MAX = 10_000;
 
 const WORKER: FieldTypes<Omit<QueueWorker, 'rateLimit'>> = {
@@ -141,7 +141,7 @@ export async function jobOf<Type>(
   const state = queued === undefined ? ended : claim ? 'running' : delay ? 'delayed' : 'waiting';
   const crashes = crashesOf({ alone, shared: undefined, claim }).alone;
   const { group, attempts, addedAt, failedAt, doneAt } = job;
-  // A worker of 0.9.0 rewrites a failed job, and leaves the mark. An import writes the mark before the job's first version.
+  // A worker of 0.9.0 rewrites a failed job, and leaves its `postponed` marker. An import writes the marker before the job's first version.
   const isPostponed = queued && postponed && (queued.version === 1 || postponed.modRevision >= queued.modRevision);
   const error = isPostponed ? clipped(textOf(postponed.value)) : errorOf(job);
   const optional = {
@@ -173,7 +173,7 @@ export function errorOf({ error, failures }: StoredJob): string | undefined {
   return error ?? (failures > 0 ? NO_ROOM_FOR_ERROR : undefined);
 }
 
-/** Yields the jobs that are in a state when the listing begins, and still are when their turn comes. */
+/** Yields the jobs that are in a state when the listing begins, and still are when they are read. */
 export async function* jobsOf<Type>(
   store: BasicStore,
   keys: QueueKeys,
@@ -227,14 +227,14 @@ export async function idsOf(store: BasicStore, keys: QueueKeys, state: JobState,
     .map(({ found }) => textOf(found.key).slice(prefix.length));
 }
 
-/** Puts each job of a group one round after the job before it. `lines` are the keys of all groups. */
+/** Orders the waiting jobs round-robin across their groups. `groups` are the keys of all groups. */
 function inGroupOrder(waiting: readonly Ranked[], keys: QueueKeys, lines: readonly KeyValue[]): string[] {
   const places = lines
     .flatMap((found) => {
       const [key, value] = [textOf(found.key), textOf(found.value)];
       const line = keys.lineIn(key);
       if (line === undefined) return [];
-      // The job that has the turn is first, although its key may be the newest.
+      // The job that holds the group lock is first, although its key may be the newest.
       if (key === line) return { line, id: value, revision: 0, sequence: 0 };
       return { line, id: key.slice(line.length), revision: found.modRevision, sequence: Number(value) };
     })

@@ -14,9 +14,9 @@ import type { BasicStore } from '../../store/basic-store.js';
  * for another job's result would stop its process for ever.
  */
 const WAIT_MS_MAX = 300_000;
-/** Longest time in milliseconds that a cleared process waits for the offer of its job, beyond the period of a rate limit. */
+/** Longest time in milliseconds that a drained process waits for the offer of its job, beyond the period of a rate limit. */
 const OFFER_WAIT_MS = 10_000;
-/** Milliseconds between two looks at whether any other job uses its time. */
+/** Milliseconds between checks whether other jobs still use the time that they get after an isolated job. */
 const YIELD_LOOK_MS = 250;
 
 type Phase = 'open' | 'clearing' | 'cleared' | 'held' | 'yielding';
@@ -95,7 +95,7 @@ export class Isolation {
     return this.#phase === 'open';
   }
 
-  /** Whether the process is being cleared for this worker, or has been. */
+  /** Whether the process is being drained, or has been, so that this worker can run a job alone. */
   isRequestedBy(worker: Neighbour): boolean {
     return this.#waiter === worker;
   }
@@ -104,7 +104,7 @@ export class Isolation {
     return this.#phase === 'cleared' && this.#waiter === worker;
   }
 
-  /** Lets no further job start, and calls the worker once the process is cleared. Call it only if `mayRequest`. */
+  /** Lets no further job start, and calls the worker once the process is drained. Call it only if `mayRequest`. */
   request(worker: Neighbour): void {
     this.#waiter = worker;
     this.#closedSinceMs = this.#clock.nowMs();
@@ -117,7 +117,7 @@ export class Isolation {
     if (this.#waiter === worker) this.#yield();
   }
 
-  /** Gives the cleared process to `job`. */
+  /** Lets `job` run alone in the drained process. */
   hold(job: object): void {
     this.#waiter = undefined;
     this.#holder = job;
@@ -131,7 +131,7 @@ export class Isolation {
 
   #clear(): void {
     const waitMs = OFFER_WAIT_MS + (this.#waiter?.periodMs ?? 0);
-    // A longer period would probably outlast the wait, and the process would stand still for nothing.
+    // A rate limit with a longer period would probably outlast the wait, and the process would be idle for nothing.
     this.#become('cleared', waitMs > WAIT_MS_MAX ? OFFER_WAIT_MS : waitMs, () => this.#yield());
   }
 

@@ -8,7 +8,7 @@ export interface JobErrorOptions {
   readonly retry?: boolean;
   /** Pause before the next attempt in milliseconds. Default: the pause of the worker's queue. */
   readonly retryAfterMs?: number;
-  /** Puts the job off for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is not called. */
+  /** Postpones the job for this many milliseconds. That is no failure: the attempt does not count, and `onFailure` is not called. */
   readonly postponeMs?: number;
   /** The error that led to this one. */
   readonly cause?: unknown;
@@ -24,7 +24,10 @@ const JOB_ERROR: Table<JobErrorOptions> = {
 /** A process may hold several copies of the class, so a worker does not rely on `instanceof`. */
 const IS_JOB_ERROR = Symbol.for('quorate.JobError');
 
-/** Fails a job for good, names the pause before its next attempt, or puts it off: `throw new JobError('no such account', { retry: false })`. */
+/**
+ * Fails a job for good, names the pause before its next attempt, or postpones it: `throw new JobError('no such account', { retry: false
+ * })`.
+ */
 export class JobError extends Error {
   readonly retry: boolean;
   readonly retryAfterMs: number | undefined;

@@ -15,17 +15,18 @@
  *     <queue>/.queue/postponed/<id>           the reason for which a handler last postponed the job
  *     <queue>/.queue/paused                   workers start no job
  *     <queue>/.queue/workers/<lease>          a worker's settings; ends with the worker's lease
- *     <queue>/.queue/added/<id>               a producer's receipt (receipts.ts)
+ *     <queue>/.queue/added/<id>               a producer's deduplication key (receipts.ts)
  *     <queue>/.queue/remembered/<random>      expires, and its lease ends the `done` keys of one worker and period
- *     <queue>/.queue/behind/<id>              the job waits for its turn in its group (dispatch/groups.ts)
- *     <queue>/.queue/groups/<group>/<id>      that job's place in the group's line; the value orders the places of one transaction
- *     <queue>/.queue/groups/<group>/          the `turn` key: the id of the group's one job that may run, or see keptTurn()
+ *     <queue>/.queue/behind/<id>              the job waits for an earlier job of its group (dispatch/groups.ts)
+ *     <queue>/.queue/groups/<group>/<id>      that job's position key; the value orders the positions of one transaction
+ *     <queue>/.queue/groups/<group>/          the group lock: the id of the group's one job that may run, or see keptTurn()
  *     <queue>/.queue/clearing/<id>            a process ends its jobs, to run this one alone (suspects.ts); ends with the worker's lease
  *     <queue>/.queue/permits/<perMs>/<n>      a recent start of a job, under a rate limit; expires (dispatch/permits.ts)
  *     <queue>/.queue/results/<id>             a finished job, with `keepDoneMs`; expires
  *
- * The first four are a job's *marks*. A dispatcher watches keys without their values, so it needs only a mark's name, revisions and version.
- * Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result (*crashes*).
+ * The first four are a job's *markers*. A dispatcher watches keys without their values, so it needs only a marker's name, revisions and
+ * version. Recording a result deletes `alone` and `shared`: their versions therefore count the attempts that ended without a result
+ * (*crashes*).
  */
 import { textOf } from '../../arguments/values.js';
 import { clipped, isNumber, outlineOf, wholeTextOf } from '../../common/records.js';
@@ -65,7 +66,7 @@ export const NO_ROOM_FOR_ERROR = 'the job is too large to be stored with its err
 
 /** Deepest value of a job, as in a request. Deeper JSON takes seconds to parse, and add() cannot write it. */
 const DEPTH_MAX = 10_000;
-/** Most arrays, objects and commas in a job beside its value. Later releases may add fields. */
+/** Maximum arrays, objects and commas in a job beside its value. Later releases may add fields. */
 const OTHER_PARTS_MAX = 1_000;
 const TOKEN_LENGTH_MAX = 32;
 export const GROUP_LENGTH_MAX = 256;
@@ -144,7 +145,7 @@ type Revisions = Omit<KeyState, 'key'> | undefined;
 
 const NO_CRASHES: Crashes = { alone: 0, shared: 0, wasAlone: false };
 
-/** Counts a job's crashes from its keys. The start that belongs to a present claim is none. */
+/** Counts a job's crashes from its keys. The attempt of a current claim is not a crash. */
 export function crashesOf({ alone, shared, claim }: Readonly<Record<Company | 'claim', Revisions>>): Crashes {
   if (alone === undefined && shared === undefined) return NO_CRASHES;
   const count = (mark: Revisions): number =>
@@ -153,7 +154,7 @@ export function crashesOf({ alone, shared, claim }: Readonly<Record<Company | 'c
   return { alone: count(alone), shared: count(shared), wasAlone: wasAlone && claim === undefined };
 }
 
-/** The two marks that count a job's crashes. */
+/** Whether a job has its process to itself. Each mode has a marker key that counts the job's crashes in that mode. */
 export type Company = 'alone' | 'shared';
 
 export type KeyKind = 'jobs' | 'claims' | 'delays' | 'behind' | 'priority' | 'postponed' | Company;
@@ -167,13 +168,13 @@ export interface KeyName {
 
 const JOB_KEY = /^(?:(jobs|claims|delays)|\.queue\/(?:(alone|shared|behind|postponed)|priority\/(-?\d{1,7})))\/([^]+)$/;
 
-/** The folder of the finished jobs that are kept. */
+/** The key segment below which finished jobs are kept. */
 export const RESULTS = '.queue/results';
 
 export class QueueKeys {
   readonly name: string;
   readonly prefix: string;
-  /** Prefix of the marks, the pause and the workers. */
+  /** Prefix of the queue's internal keys, such as job markers, the pause flag and the workers. */
   readonly own: string;
   readonly paused: string;
   readonly workers: string;
@@ -200,16 +201,17 @@ export class QueueKeys {
     return `${this.own}${kind}/${id}`;
   }
 
+  /** Returns the key that blocks a job while it waits for an earlier job of its group. */
   behind(id: string): string {
     return `${this.own}behind/${id}`;
   }
 
-  /** Returns the prefix of a group's places, which is also its `turn` key. */
+  /** Returns the prefix of a group's position keys, which is also its lock key. */
   line(group: string): string {
     return `${this.groups}${group.replaceAll(/[%/]/g, encodeURIComponent)}/`;
   }
 
-  /** Returns the line to which a key belongs, if any. */
+  /** Returns the prefix of the group to which a key belongs, if any. */
   lineIn(key: string): string | undefined {
     const slash = key.startsWith(this.groups) ? key.indexOf('/', this.groups.length) : -1;
     return slash === -1 ? undefined : key.slice(0, slash + 1);
@@ -219,16 +221,17 @@ export class QueueKeys {
     return `${this.workers}${lease.toString(16)}`;
   }
 
-  /** Returns the value of a `turn` key whose job was removed while it ran. The value names the worker and the claim. */
+  /** Returns the value of a group's lock key whose job was removed while it ran. The value names the worker and the claim. */
   keptTurn(lease: bigint, claimRevision: number): string {
     return `${this.worker(lease)} ${claimRevision}`;
   }
 
-  /** Returns the worker's key if the value of a `turn` key comes from keptTurn(). */
+  /** Returns the worker's key if the value of a group's lock key comes from keptTurn(). */
   keeperIn(turn: string): string | undefined {
     return turn.startsWith(this.workers) ? /^(.+) \d+$/s.exec(turn)?.[1] : undefined;
   }
 
+  /** Returns the key that a process holds while it drains to run this job alone. */
   clearing(id: string): string {
     return `${this.own}clearing/${id}`;
   }

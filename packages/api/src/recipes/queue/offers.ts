@@ -1,4 +1,4 @@
-/** A worker's side of the conversation with a dispatcher: finds one, asks it for jobs, and holds its offers until slots take them. */
+/** A worker's side of the dispatch protocol: finds a dispatcher, asks it for jobs, and holds its offers until slots take them. */
 import type { DispatchResponse, JobOffer, JobRevision } from '@quorate/proto';
 import { backoffMs, jittered } from '../../common/backoff.js';
 import { pause } from '../../common/clock.js';
@@ -7,14 +7,14 @@ import type { Applicant, Ask } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import { dispatchHere } from './dispatch/dispatcher.js';
 
-/** Milliseconds for which an offer that is no spare waits for a slot. Another worker may be idle by then. */
+/** Milliseconds for which an offer waits for a free slot, unless it is prefetched. Another worker may be idle by then. */
 const HELD_MS = 100;
 /** Pause in milliseconds before the member is asked again. It doubles with each failure. */
 const PAUSE_MS = 25;
 const PAUSE_MS_MAX = 5_000;
 /** Number of failures in a row after which a worker dispatches for itself. A proxy may forward only etcd's own services. */
 const FAILURES_MAX = 8;
-/** Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have room by then. */
+/** Milliseconds after which a member that has refused is asked again. It may have been upgraded, or have capacity by then. */
 const REFUSED_MS = 600_000;
 
 export interface OffersOwner {
@@ -26,11 +26,11 @@ export interface OffersOwner {
   fail(error: unknown): void;
 }
 
-/** The conversation with one dispatcher. */
+/** The state of the stream to one dispatcher. */
 interface Link {
   readonly ask: Ask;
   readonly isRemote: boolean;
-  /** Number of offers that the dispatcher owes. */
+  /** Number of offers that were requested and have not arrived. */
   wanted: number;
   claimedRevision: number;
   unsent:
@@ -52,7 +52,7 @@ export class Offers {
   readonly #owner: OffersOwner;
   /** The offers that wait for a slot, oldest first. */
   readonly #held = new Map<string, { readonly offer: JobOffer; readonly sinceMs: number; readonly isSpare: boolean }>();
-  /** The successors of running jobs, by their own ids. */
+  /** The offers of jobs that are next in the group of a running job, by their own ids. */
   readonly #successors = new Map<string, JobOffer>();
   /** The ids of the jobs that the dispatcher does not offer to this worker for now. */
   readonly #declined = new Set<string>();
@@ -112,7 +112,7 @@ export class Offers {
     return undefined;
   }
 
-  /** Removes an offer that a slot claims. Asks a remote dispatcher for a spare, so that the slot knows its next job in time. */
+  /** Removes an offer that a slot claims. Asks a remote dispatcher to prefetch another job, so that the slot knows its next job in time. */
   take({ id, follows }: JobOffer): void {
     const link = this.#link;
     if (link !== undefined && this.#held.get(id)?.isSpare !== false) this.#requestOf(link).taken.push(id);
@@ -200,7 +200,7 @@ export class Offers {
     for (const offer of response.offers) this.#hold(offer, false);
     for (const offer of response.spares) this.#hold(offer, true);
     this.#owner.see(response, isFirst);
-    // The worker is in the middle of a choice while it asks.
+    // A local dispatcher responds while the worker is still choosing a job, so defer the call.
     if (this.#isAsking) void Promise.resolve().then(() => this.#owner.fill());
     else this.#owner.fill();
   }
@@ -236,7 +236,7 @@ export class Offers {
     for (const { offer } of waiting) this.#return(offer.id);
   }
 
-  /** Returns the next request, which gathers what all slots have to say at this moment. */
+  /** Returns the pending request to the dispatcher. It collects all changes until the next microtask. */
   #requestOf(link: Link): NonNullable<Link['unsent']> {
     if (link.unsent === undefined) {
       link.unsent = { wanted: 0, spares: 0, taken: [], declined: [], returned: [], skipped: [] };

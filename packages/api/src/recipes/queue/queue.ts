@@ -80,12 +80,12 @@ const FAILED: Table<Omit<JobsOptions, 'state'>> = { ...CALL, group: JOB.group };
 const JOBS: Table<JobsOptions> = { ...FAILED, state: checks.oneOf<JobState>(...JOB_STATES, 'done') };
 
 const HOUR_MS = 3_600_000;
-/** Most calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
+/** Maximum calls of add() in one transaction. Each takes up to seven of the 128 operations that etcd allows. */
 const GATHERED_MAX = 16;
 /** Longest JSON of a job that shares a transaction. */
 const GATHERED_CHARS_MAX = 8192;
 
-/** A call of add() whose value is checked. */
+/** The arguments of an add() call, after validation. */
 interface Given {
   readonly json: string;
   readonly options: NewJobOptions;
@@ -95,7 +95,7 @@ function boundsOf({ deadlineMs, signal }: NewJobOptions): CallOptions {
   return { ...(deadlineMs !== undefined && { deadlineMs }), ...(signal !== undefined && { signal }) };
 }
 
-/** The jobs of one transaction start in the order of their ids. */
+/** Returns sorted random ids, because the jobs of one transaction start in the order of their ids. */
 function orderedIds(count: number): readonly string[] {
   return Array.from({ length: count }, () => crypto.randomUUID()).toSorted();
 }
@@ -206,7 +206,7 @@ export class Queue<Type, Input = Type> {
     await this.#store.task(work(this.#store, this.#queue, handler, options as WorkOptions | undefined));
   }
 
-  /** Counts the jobs in each state, the ready jobs and the workers, and tells how long the oldest ready job has waited. */
+  /** Counts the jobs in each state, the ready jobs and the workers, and reports how long the oldest ready job has waited. */
   async counts(options?: CallOptions): Promise<QueueCounts> {
     return await countsOf(this.#store, this.#keys, checks.optionsOf('counts', options, CALL));
   }
@@ -311,7 +311,7 @@ export class Queue<Type, Input = Type> {
       );
     }
     const deletions = prefixes.map((prefix) => op.delete({ prefix }));
-    // The keys of the workers come last among the queue's own.
+    // The workers' keys sort last below `.queue/`, so this range deletes all other keys there.
     await commit(this.#store, [], [...deletions, op.delete({ from: keys.own, to: keys.workers })], [], left());
     await commit(this.#store, [], [unregistering(this.#store, keys.name)], [], left()).catch((error: unknown) => {
       if (!(error instanceof StoreError) || error.kind !== 'denied') throw afterWrite('the jobs are deleted', error);

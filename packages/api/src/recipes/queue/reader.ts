@@ -7,7 +7,7 @@ import type { Backend, KeyValue, RangeResult } from '../../store/backend.js';
 import { BasicStore } from '../../store/basic-store.js';
 import type { QueueKeys } from './keys.js';
 
-/** Most ranges in one transaction. etcd allows 128 operations. */
+/** Maximum ranges in one transaction. etcd allows 128 operations. */
 const RANGES_MAX = 100;
 
 export class QueueReader {

@@ -16,9 +16,9 @@ import { QueueReader } from './reader.js';
 import { type ReadyJob, readySince } from './ready-since.js';
 
 const SAMPLE_JOBS = 250;
-/** Most requests that look for a ready job beyond the sample. */
+/** Maximum requests that look for a ready job beyond the sample. */
 const READS_MAX = 64;
-/** Most reads of the groups' lines, and the keys in each. A read skips the rest of the line at which the previous read has ended. */
+/** Maximum number of reads of the groups' keys, and of keys in each. A read skips the rest of the group in which the previous one ended. */
 const LINE_READS_MAX = 8;
 const PLACES_MAX = 500;
 /** Milliseconds for which a store reuses the ready jobs of a long queue. A producer may call counts() before each add(). */
@@ -26,13 +26,13 @@ const REUSE_MS = 1_000;
 
 interface Readiness {
   readonly count: number;
-  /** Date at which the oldest ready job became ready. */
+  /** Wall-clock time at which the oldest ready job became ready. */
   readonly sinceMs?: number;
   /** False if a read has failed. */
   readonly isComplete: boolean;
 }
 
-/** The readings of long queues by prefix, oldest first. */
+/** The cached readiness of long queues, by prefix, oldest first. */
 type Readings = Map<string, Readiness & { readonly readMs: number }>;
 
 const RECENT = new WeakMap<BasicStore, Readings>();
@@ -41,7 +41,10 @@ interface Sample {
   readonly revision: number;
   readonly jobs: RangeResult;
   readonly ready: readonly ReadyJob[];
-  /** Least number of ready jobs in the sample's whole range. A job that is both delayed and behind lowers it, unless the sample has the job. */
+  /**
+   * Least number of ready jobs in the sample's whole range. A job that is both delayed and blocked by its group lowers it, unless the
+   * sample has the job.
+   */
   readonly readyMin: number;
 }
 
@@ -50,7 +53,7 @@ export function isAgeSampled({ running, waiting, delayed }: Omit<QueueCounts, 'r
   return running + waiting + delayed > SAMPLE_JOBS;
 }
 
-/** The further reads get half of the time that is left. */
+/** Counts the jobs in each state. The search for ready jobs then gets half of the remaining deadline. */
 export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOptions): Promise<QueueCounts> {
   const { clock } = store;
   const left = budget(clock, call);
@@ -73,7 +76,7 @@ export async function countsOf(store: BasicStore, keys: QueueKeys, call: CallOpt
   return { ...counts, ready: Math.min(counts.waiting, count), ...age };
 }
 
-/** Returns the store's readings that are younger than REUSE_MS. */
+/** Returns the store's cached results that are younger than REUSE_MS. */
 function recentOf(store: BasicStore): Readings {
   const recent: Readings = RECENT.get(store) ?? new Map();
   RECENT.set(store, recent);
@@ -84,13 +87,13 @@ function recentOf(store: BasicStore): Readings {
   return recent;
 }
 
-/** Never fails for time, load or permissions, because a caller may need only the states. */
+/** Returns an incomplete result after a timeout, overload or denial, because a caller may need only the counts of the states. */
 async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready'>): Promise<Readiness> {
   let count = counts.waiting;
   try {
     const all = prefixRange(octets(reader.keys.of('jobs', '')));
     const sample = await sampleOf(reader, all, SAMPLE_JOBS);
-    // Only a worker's dispatcher gives turns, so without one the first job of a group may still be marked as behind.
+    // Only a worker's dispatcher grants group locks, so without a worker a group's first job may still be marked as blocked.
     const mayLackTurns = counts.workers === 0 && sample.readyMin < counts.waiting;
     const firsts = mayLackTurns ? await firstsWithoutTurn(reader, counts.delayed > 0) : [];
     count = sample.readyMin + firsts.length;
@@ -109,7 +112,7 @@ async function readinessOf(reader: QueueReader, counts: Omit<QueueCounts, 'ready
 async function sampleOf(reader: QueueReader, range: KeyRange, limit: number): Promise<Sample> {
   const { keys } = reader;
   const homes = [keys.of('jobs', ''), keys.of('claims', ''), keys.of('delays', ''), keys.behind('')];
-  // A bound is moved without the prefix's last byte, which is a slash, or the digit 0 for the end of the prefix.
+  // Moving a range bound to another prefix keeps the prefix's last byte: a slash, or the digit 0 for the end of the prefix.
   const stemBytes = octets(keys.of('jobs', '')).length - 1;
   const moved = (key: Uint8Array, home: string): Uint8Array =>
     new Uint8Array([...octets(home.slice(0, -1)), ...key.subarray(stemBytes)]);
@@ -146,7 +149,7 @@ function between(first: Uint8Array, last: Uint8Array): Uint8Array {
   return new Uint8Array([...last.subarray(0, at), Math.ceil(((first[at] ?? 0) + (last[at] as number)) / 2)]);
 }
 
-/** Returns the first job of each line that has no `turn` key, unless that job is delayed. */
+/** Returns the first job of each group that has no lock key, unless that job is delayed. */
 async function firstsWithoutTurn(reader: QueueReader, hasDelays: boolean): Promise<readonly ReadyJob[]> {
   const { keys } = reader;
   const all = prefixRange(octets(keys.groups));

@@ -1,5 +1,5 @@
 /**
- * Tells since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a binary search of the
+ * Finds out since when a job has been ready. The end of a delay or of a claim leaves nothing in the present keys, so a binary search of the
  * store's history finds the revision, which is then given a time.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
@@ -10,7 +10,7 @@ import type { KeyValue } from '../../store/backend.js';
 import { type StoredJob, unparsedJobIn } from './keys.js';
 import type { QueueReader } from './reader.js';
 
-/** Most jobs whose history is searched. */
+/** Maximum jobs whose history is searched. */
 const SEARCHED_MAX = 10;
 const MARKS = ['postponed', 'alone', 'shared'] as const;
 
@@ -18,11 +18,14 @@ export interface ReadyJob {
   readonly id: string;
   /** A revision before which the job's present wait cannot have begun. */
   readonly revision: number;
-  /** The job's line with the places that were read, in the order of their keys, if the job is first there and lacks the turn. */
+  /** The job's group with the position keys that were read, in key order. Set if the job is first there but lacks the group lock. */
   readonly line?: { readonly prefix: string; readonly places: readonly KeyValue[] };
 }
 
-/** Returns the date at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are keys of any of the queue's jobs. */
+/**
+ * Returns the wall-clock time at which the oldest of the jobs became ready. All are ready at `latest`. `sampled` are keys of any of the
+ * queue's jobs.
+ */
 export async function readySince(
   reader: QueueReader,
   ready: readonly ReadyJob[],
@@ -30,7 +33,7 @@ export async function readySince(
   latest: number,
 ): Promise<number> {
   const { keys } = reader;
-  // The first jobs may all have come back just now, so the choice is spread over all ages.
+  // The first jobs may all have been requeued just now, so the choice is spread over all ages.
   const step = Math.ceil(ready.length / SEARCHED_MAX);
   const chosen = ready.toSorted((one, other) => one.revision - other.revision).filter((_, at) => at % step === 0);
   const marks = await reader.get(chosen.flatMap(({ id }) => MARKS.map((kind) => keys.mark(kind, id))));
@@ -51,7 +54,7 @@ export async function readySince(
   const dateMs = await reader.dateOf(revision);
   if (dateMs !== undefined) return dateMs;
 
-  // Without dates, as at etcd, the times come from the queue's own keys.
+  // If the store records no time for revisions, as with etcd, the times come from the queue's own keys.
   const [delay] = (await before(reader, keys.of('delays', id), revision)) ?? [];
   if (delay !== undefined) return Number(textOf(delay.value)) || reader.nowMs;
   const later = sampled.filter(({ createRevision }) => createRevision >= revision);
@@ -75,19 +78,19 @@ async function readyAt(reader: QueueReader, jobs: readonly ReadyJob[], revision:
   const found = await reader.read(ranges.map((range) => ({ ...range, revision, countOnly: true })));
   return written.filter(({ line }, at) => {
     const [delays, claims, inLine] = found.slice(3 * at, 3 * at + 3).map(({ count }) => count);
-    // A key that has left the line since then belonged to a job before this one.
+    // A key that has left the group since then belonged to a job before this one.
     const kept = line?.places.filter(({ modRevision }) => modRevision <= revision).length ?? 0;
     return delays === 0 && claims === 0 && inLine === kept;
   });
 }
 
-/** Returns the revision at which a job got its group's turn, or 0. */
+/** Relocks the revision at which a job got its group's lock, or 0. */
 async function turnOf(reader: QueueReader, id: string): Promise<number> {
   const group = (await storedOf(reader, reader.keys.of('jobs', id)))?.group;
   return group === undefined ? 0 : ((await reader.get([reader.keys.line(group)]))[0]?.modRevision ?? 0);
 }
 
-/** Returns the date at which a job's key was created. That date is unknown after retry(), which keeps the first `addedAt`. */
+/** Returns the time at which a job's key was created. That time is unknown after retry(), which keeps the first `addedAt`. */
 async function addedAtOf(reader: QueueReader, { key, createRevision }: KeyValue): Promise<number | undefined> {
   const { keys } = reader;
   const id = textOf(key).slice(keys.of('jobs', '').length);

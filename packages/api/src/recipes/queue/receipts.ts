@@ -1,10 +1,10 @@
 /**
- * A *receipt* is a key that a producer writes together with jobs whose ids are random. If the response is lost, the receipt keeps a
- * repetition from adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the receipt. A job with
- * a random id thus leaves no key behind, however many jobs there are.
+ * A producer writes a *deduplication key* together with jobs whose ids are random. If the response is lost, the key keeps a retry from
+ * adding the jobs again, even if they are done by then. Otherwise the producer's next write deletes the key. A job with a random id thus
+ * leaves no key behind, however many jobs there are.
  *
- * remove() must free a job's id, but a repetition may still be on its way. It therefore writes the receipt a second time: version 1 stops
- * every write of the id, and a later version only the repetition.
+ * remove() must free a job's id, but a retry may still be on its way. It therefore writes the key a second time: version 1 stops every
+ * write of the id, and a later version only the retry.
  */
 import type { Bounds } from '../../common/bounds.js';
 import { StoreError } from '../../common/errors.js';
@@ -14,14 +14,17 @@ import { Period } from '../../store/memory.js';
 import { op, when } from '../../store/operations.js';
 import { firstOf } from '../results.js';
 
-/** Shortest life in milliseconds of a receipt that is not deleted. The longest is twice as long. */
+/** Shortest life in milliseconds of a deduplication key that is not deleted. The longest is twice as long. */
 const KEPT_MS = 300_000;
-/** Most receipts that one write deletes beyond the number that it writes. The receipts of a burst thus go too. */
+/** Maximum number of old deduplication keys that a write deletes beyond the number that it adds. This cleans up after a burst. */
 const DELETED_EXTRA = 3;
 
 const stores = new WeakMap<BasicStore, { readonly period: Period; readonly queues: Map<string, Receipts> }>();
 
-/** Returns the function that bounds each repetition of a write that begins now. A repetition that outlasts the receipt adds the jobs again. */
+/**
+ * Returns a function that limits the deadline of each retry of a write. A retry after the deduplication key expired would add the jobs
+ * again.
+ */
 export function whileKept(store: BasicStore): (bounds: Bounds) => Bounds {
   const period = new Period(store.clock, KEPT_MS);
   return (bounds) => {
@@ -30,21 +33,21 @@ export function whileKept(store: BasicStore): (bounds: Bounds) => Bounds {
   };
 }
 
-/** Returns the condition that a receipt does not keep callers from using its job's id. */
+/** Returns the condition that a deduplication key does not keep callers from using its job's id. */
 export function isIdFree(receipt: string): Condition {
   return when.version(receipt, '!=', 1);
 }
 
-/** Returns the operation that lets callers use the id of a receipt's job again. */
+/** Returns the operation after which a deduplication key no longer blocks new jobs with its id. */
 export function freeingId(receipt: string): Operation {
   return op.txn([when.version(receipt, '=', 1)], [op.put(receipt, '', { keepLease: true })]);
 }
 
-/** The receipts that one store writes for one queue, during one period. */
+/** The deduplication keys that one store writes for one queue, during one period. */
 export class Receipts {
-  /** True once the store has denied a receipt. Each denial adds a line to the audit log. */
+  /** True once the store has denied the write of a deduplication key. Each denial adds a line to the audit log. */
   areDenied = false;
-  /** The lease of the first receipt, which the others share. */
+  /** The lease of the first deduplication key, which the others share. */
   #lease: bigint | undefined;
   readonly #spent: string[] = [];
 
@@ -59,7 +62,7 @@ export class Receipts {
     return receipts;
   }
 
-  /** Returns the operations that write receipts. */
+  /** Returns the operations that write these deduplication keys, and delete some that are no longer needed. */
   writing(keys: readonly string[]): readonly Operation[] {
     const lease = this.#lease;
     const operations = this.#spent.splice(-keys.length - DELETED_EXTRA).map((spent) => op.delete(spent));
@@ -68,9 +71,9 @@ export class Receipts {
     return operations;
   }
 
-  /** Reports that a write was answered at its first attempt. `last` is the result of the last operation of writing(). */
+  /** Reports that a write got its response at its first attempt. `last` is the result of the last operation of writeOperations(). */
   confirm(keys: readonly string[], last: OperationResult | undefined): void {
-    // The first receipt stays, because its lease would end with it.
+    // The first key stays, because its lease would end with it.
     this.#spent.push(...(this.#lease === undefined ? keys.slice(1) : keys));
     this.#lease ??= firstOf(last)?.lease;
   }

@@ -40,7 +40,7 @@ export async function register(store: BasicStore, name: string, call: CallOption
   if (lately.names.has(name)) return;
   lately.names.add(name);
   try {
-    // A transaction's function gets here through prepare(), which is no slip.
+    // prepare() may run inside store.transact(). This write must not be reported as a mistaken call outside the transaction.
     await unwatched(() => commit(store, [when.absent(keyOf(name))], [op.put(keyOf(name), '')], [], call));
   } catch (error) {
     if (error instanceof StoreError && error.kind === 'denied') lately.untilMs = nowMs + AGAIN_DENIED_MS;

@@ -1,6 +1,6 @@
 /**
- * Removes a job. The handler of a running job may take a while to obey its signal, so the job *keeps* its group's turn meanwhile. The
- * worker ends that turn after the handler, and a dispatcher ends it after the worker's lease.
+ * Removes a job. The handler of a running job may take a while to obey its signal, so the job retains its group lock meanwhile. The worker
+ * releases that lock after the handler, and a dispatcher does so if the worker's lease ends.
  */
 import type { CallOptions } from '../../arguments/call-options.js';
 import { StoreError } from '../../common/errors.js';
@@ -14,7 +14,7 @@ import { leaving } from './claims.js';
 import { type QueueKeys, RESULTS, unparsedJobIn } from './keys.js';
 import { freeingId } from './receipts.js';
 
-/** Returns false if no job has this id. `left` returns the options for the next request. */
+/** Returns false if no job has this id. `remaining` returns the options for the next request. */
 export async function removeJob(
   store: BasicStore,
   keys: QueueKeys,
@@ -44,7 +44,7 @@ export async function removeJob(
   const compare = line === undefined ? [] : [when.createRevision(claimKey, '=', claim?.createRevision ?? 0)];
   const write = (success: readonly Operation[]): Promise<TxnResult> => commit(store, compare, success, [], left());
   const { succeeded, results } = await write([...operations, freeingId(keys.receipt(id))]).catch((error: unknown) => {
-    // A full store without any reserve takes only deletions. A receipt then keeps the id in use until it expires.
+    // A full store without reserved space accepts only deletions. A deduplication key then keeps the id in use until it expires.
     if (!(error instanceof StoreError) || error.kind !== 'no-space') throw error;
     return write(deletions);
   });
@@ -52,7 +52,7 @@ export async function removeJob(
   return results.slice(0, homes.length).some((result) => result.kind === 'delete' && result.deleted > 0);
 }
 
-/** A worker of release 0.8.0 would never end the turn. */
+/** Whether the claim's worker releases the group lock of a removed job. A worker of release 0.8.0 never would. */
 async function endsKeptTurns(store: BasicStore, keys: QueueKeys, claim: KeyValue, call: CallOptions): Promise<boolean> {
   const worker = await store.kv.get(keys.worker(claim.lease), call);
   const record = (worker && recordIn(worker.value)) as { readonly endsKeptTurns?: unknown } | null | undefined;

@@ -12,7 +12,7 @@ import { departureOf } from './departures.js';
 import { jobOf, type QueuedJob } from './inspection.js';
 import { type QueueKeys, type StoredJob, textOfJob, unparsedJobIn } from './keys.js';
 
-/** Most bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
+/** Maximum bytes of a record. A request of the default size then has room for the job's other keys, and for its completion. */
 const BYTES_MAX = 1024 * 1024;
 
 /**

@@ -1,13 +1,15 @@
-/** Gathers the steps that a worker's slots take at the same moment, so that they share a transaction. No step waits for another. */
+/** Batches the jobs that a worker finishes at the same moment into one transaction, which also claims their next jobs. It adds no delay. */
 import { StoreError } from '../../common/errors.js';
 import type { Claim, Claims, JobStep } from './claims.js';
 
-/** Most steps in one transaction. A step rarely has more than seven operations, and etcd allows 128. */
+/** Maximum number of finished jobs in one transaction. Each rarely needs more than seven operations, and etcd allows 128. */
 const STEPS_MAX = 16;
-/** Most bytes of finished jobs in one transaction. The next jobs, which the response carries, are probably as large. */
+/** Maximum bytes of finished jobs in one transaction. The next jobs, which the response carries, are probably as large. */
 const BYTES_MAX = 256 * 1024;
 
-/** The next job's claim, undefined if another worker has won that job, or 'apart' if the step must be repeated as two writes. */
+/**
+ * The next job's claim, undefined if another worker has won that job, or 'apart' if finishing and claiming must be retried as two writes.
+ */
 export type Taken = Claim | undefined | 'apart';
 
 interface Batch {

@@ -1,8 +1,8 @@
 /**
- * A worker's dealings with *suspects*: jobs that have crashed so often that they must run alone (isolation.ts).
+ * Handles the jobs that have crashed so often that they must run alone (isolation.ts).
  *
- * A busy worker declines a suspect, so that it gets sound jobs, and any idle process can take the suspect. The worker then clears its
- * process for one suspect at a time, and accepts it again. A key in the store lets only one process do so for each suspect.
+ * A busy worker declines such a job, so that it gets healthy jobs, and any idle process can take the crashing one. The worker then drains
+ * its process for one such job at a time, and accepts it again. A key in the store lets only one process drain for each job.
  */
 import type { BasicStore } from '../../store/basic-store.js';
 import type { Lease } from '../../store/leases.js';
@@ -13,12 +13,12 @@ import { Isolation, type Neighbour } from './isolation.js';
 import type { QueueKeys } from './keys.js';
 import type { Offers } from './offers.js';
 
-/** Milliseconds before a worker tries again, if another process is being cleared for the same suspect. */
+/** Milliseconds before a worker tries again, if another process is draining to run the same job alone. */
 const RETRY_MS = 5_000;
 
 interface Target {
   readonly id: string;
-  /** Deletes the key that keeps other processes from being cleared for this job. */
+  /** Deletes the key that keeps other processes from draining for this job. */
   readonly unlock: (() => void) | undefined;
 }
 
@@ -28,9 +28,9 @@ export class Suspects {
   readonly #worker: Neighbour;
   readonly #offers: Offers;
   readonly #isolation: Isolation;
-  /** The ids of the suspects that the worker has declined, in the order in which it tries them. */
+  /** The ids of the crashing jobs that the worker has declined, in the order in which it tries them. */
   readonly #declined = new Set<string>();
-  /** The suspect for which the process is being cleared. */
+  /** The job that will run alone once the process is drained. */
   #target: Target | undefined;
   #isPausing = false;
 
@@ -59,7 +59,7 @@ export class Suspects {
     this.#isolation.withdraw(this.#worker);
   }
 
-  /** Takes the next step towards running a declined suspect. */
+  /** Takes the next step towards running a declined job alone. */
   pursue(lease: Lease): void {
     const isolation = this.#isolation;
     if (this.#target !== undefined && !isolation.isRequestedBy(this.#worker)) {
@@ -75,7 +75,10 @@ export class Suspects {
       this.#offers.accept(this.#target.id);
   }
 
-  /** Begins to write the suspect's key, and returns the function that deletes it. After an error, two processes may be cleared. */
+  /**
+   * Begins to write the job's `clearing` key, and returns the function that deletes it. After an error, two processes may drain for one
+   * job.
+   */
   #lock(id: string, lease: Lease): () => void {
     const store = this.#store;
     const [key, owner] = [this.#keys.clearing(id), String(lease.id)];

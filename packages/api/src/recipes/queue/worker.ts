@@ -173,7 +173,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     return this.#ends.signal.aborted ? undefined : this.#presence.lease;
   }
 
-  /** Begins to read the claim of an orphan, if there is one. */
+  /** Begins to read a claim whose response was lost, if there is one. */
   #recover(): Promise<Claim | undefined> | undefined {
     const [id] = this.#orphans;
     const lease = id !== undefined && this.#isolation.isOpen ? this.#lease : undefined;
@@ -194,7 +194,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     return choice && this.#take(choice);
   }
 
-  /** Goes on with the suspects, and returns whether a job may start. If none may, the offers go back for other workers. */
+  /** Advances the isolation of crashing jobs, and returns whether a job may start. If none may, the offers go back for other workers. */
   #arrange(): boolean {
     const lease = this.#lease;
     if (lease !== undefined) this.#suspects.pursue(lease);
@@ -254,7 +254,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     this.#offers.claimed(claim.revision);
     const choose = (maySucceed: boolean): Choice | undefined => {
       claims.slots.delete(claim);
-      // An orphan gets the slot first, or it would wait for the end of the backlog.
+      // A job whose claim response was lost gets the slot first, or it would wait for the end of the backlog.
       if (this.#orphans.size === 0)
         next = this.#choose(true, maySucceed ? this.#offers.successorOf(claim.id) : undefined);
       return next;
@@ -270,9 +270,9 @@ class Worker<Type> implements Neighbour, OffersOwner {
     claims.slots.delete(claim);
     this.#release(claim.id, claim.revision);
     if (next === undefined) return undefined;
-    // The release may have left an orphan for another slot.
+    // The release may have revealed a claim whose response was lost, which another slot can run.
     this.fill();
-    // Only the write of the result could pass the turn to a successor.
+    // Only the write of the result could pass the group lock to the group's next job.
     if (taken === 'apart' && next.isSuccessor) taken = undefined;
     if (taken === undefined) this.#release(next.id);
     return taken === 'apart' ? await this.#take(next) : taken;
@@ -325,7 +325,7 @@ class Worker<Type> implements Neighbour, OffersOwner {
     await claims.drop(claim, Math.max(queue.retryAfterMs, DROPPED_MS)).catch(this.fail);
   }
 
-  /** Ends a slot's dealings with a job, and with the claim that was written at `revision`. */
+  /** Forgets a job that no longer occupies a slot, and its claim that was written at `revision`. */
   #release(id: string, revision = 0): void {
     this.#isolation.release(this.#busy.get(id) as object);
     this.#busy.delete(id);

@@ -94,7 +94,7 @@ const OPERATIONS: Checks<AnyOperation> = {
     maxModRevision: anyInteger,
     minCreateRevision: anyInteger,
     maxCreateRevision: anyInteger,
-    // The log cannot hold this filter, so a command must not.
+    // A log entry cannot encode this filter, so it is dropped from commands.
     unlessUnder: () => undefined,
   },
   txn: {

@@ -51,9 +51,9 @@ const watchOptions = checks.record<WatchOptions>({
 
 export class CheckedDoor extends ForwardingDoor implements MemberDoor {
   readonly header: DoorHeader;
-  /** The door of the member's owner, who has every permission. */
+  /** The door through which the member's own process calls, with every permission. */
   readonly #door: MemberDoor;
-  /** The door that adds no author to a command. */
+  /** The unwrapped door, which adds no user name to a command. */
   readonly #direct: MemberDoor;
   readonly #store: StoreReader;
   /**
@@ -131,7 +131,7 @@ export class CheckedDoor extends ForwardingDoor implements MemberDoor {
       throw new QuorateError('busy', 'rejected', 'this member has reached its limit of watchers');
     return this.#door.watch(range, {
       events: (found, revision) => sink.events(this.#copiesOf(found), revision),
-      // A sink with isFull() but without prepare() expects no turns between isFull() and events().
+      // A sink with isFull() but without prepare() expects events() to follow isFull() synchronously.
       ...(isFull !== undefined && prepare === undefined
         ? {}
         : { prepare: (found) => this.#copies.prepare(found) || sink.prepare?.(this.#copiesOf(found)) === true }),

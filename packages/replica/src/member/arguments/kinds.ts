@@ -31,7 +31,7 @@ export const publishedUrls: Check<readonly string[]> = (name, value) => {
   return checked;
 };
 
-/** Refuses a `members` option whose encoded size is too large for the member directory. */
+/** Refuses a `members` option whose encoded size is too large for the member list. */
 export function requireMembersFit(bytes: number): void {
   if (bytes > DIRECTORY_FULL_BYTES) {
     throw invalidArgument(`members is too long; allowed: ${DIRECTORY_FULL_BYTES} bytes of names and addresses`);

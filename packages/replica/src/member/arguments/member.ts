@@ -20,7 +20,7 @@ export class ValidatingMember implements BareMember {
   readonly stopped: Promise<Error | undefined>;
   readonly #member: BareMember;
 
-  /** `owner` is the member's door for the process that owns the member. */
+  /** `owner` is the door through which the member's own process calls, with every permission. */
   constructor(member: BareMember, owner: MemberDoor) {
     this.#member = member;
     this.cluster = new CheckedCluster(member.cluster as Required<Cluster>);

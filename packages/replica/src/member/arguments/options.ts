@@ -248,7 +248,7 @@ const TICKS_PER_HEARTBEAT_MIN = 5;
 
 /** Validated options with defaults filled in, plus the timeouts converted to Raft ticks. */
 export interface MemberSettings extends Omit<OpenOptions, keyof Tuning>, Tuning, Omit<QuotaOptions, keyof Tuning> {
-  /** The live options as they were given, without the defaults that depend on the quota. */
+  /** The options that configure() can change, as they were given, without the defaults that depend on the quota. */
   readonly live: LiveOptions;
   readonly tickMs: number;
   readonly heartbeatTicks: number;

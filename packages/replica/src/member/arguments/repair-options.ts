@@ -13,7 +13,10 @@ export interface RepairTuning {
    * Default one day; 0 turns the checks off. A removed, emptied or replaced file is always noticed within seconds.
    */
   readonly fileCheckMs: number;
-  /** Whether a member that differs stops, and is repaired by the next open(). A server reopens its listeners with the member. @internal */
+  /**
+   * Whether a member whose state differs from the majority's stops, and is repaired by the next open(). A server reopens its listeners with
+   * the member. @internal
+   */
   readonly stopsForRepair: boolean;
 }
 

@@ -446,7 +446,7 @@ export interface Member {
    * Hands over leadership, finishes the requests in progress within `timeoutMs` (default 5,000), and stops. Safe to call twice.
    *
    * If the disk hangs, close() waits for the remainder of the timeout, but at least 2 s. Then close() resolves anyway, and the directory
-   * stays locked until the disk answers or the process ends.
+   * stays locked until the disk responds or the process ends.
    */
   close(options?: { readonly timeoutMs?: number }): Promise<void>;
 }

@@ -91,7 +91,7 @@ export class LastingDoor
     return this.#door.fileLoss;
   }
 
-  /** Turns to a new member. Requests go on waiting until resume(). */
+  /** Switches to a new member. Requests go on waiting until resume(). */
   follow(door: ServedDoor): void {
     this.#door = door;
     if (this.#configured !== undefined) door.configure?.(this.#configured);
@@ -108,7 +108,7 @@ export class LastingDoor
     for (const release of waiting) this.#guard(release);
   }
 
-  /** Ends the door for good. */
+  /** Fails the waiting requests and notifies the stop listeners, because the member has stopped for good. */
   stop(): void {
     const listeners = this.#stopListeners ?? [];
     this.#stopListeners = undefined;
@@ -195,7 +195,7 @@ export class LastingDoor
     return () => this.#stopListeners?.delete(listener);
   }
 
-  /** A stream that begins during a repair waits for the new member, whose verdicts it misses. The hub still holds its events back. */
+  /** A listener that is added during a repair is never called. If the new member is quarantined, it still holds its watch events back. */
   onQuarantine(listener: () => void): () => void {
     return (this.#waiting === undefined ? this.#door.onQuarantine?.(listener) : undefined) ?? ((): void => {});
   }

@@ -1,6 +1,6 @@
 /**
  * Keeps a program's member object usable across a repair. When the member behind it halts because it differs from the majority, this object
- * opens the data directory again, which repairs it (repair/repair.ts), and turns to the new member.
+ * opens the data directory again, which repairs it (repair/repair.ts), and switches to the new member.
  */
 
 import { CheckedCluster } from '../arguments/cluster.js';
@@ -84,7 +84,7 @@ class LastingMember implements BareMember {
     }
     this.door.follow(servedDoor(this.#member.door));
     if (signal.aborted) void this.#member.close();
-    // The next round deals with a member that stops before it is ready.
+    // The next call of this method handles a member that stops before it is ready.
     this.#member.ready().then(
       () => this.door.resume(),
       () => {},

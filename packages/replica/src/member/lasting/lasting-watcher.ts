@@ -59,7 +59,7 @@ export class LastingWatcher implements Watcher {
     const isNew = this.#watcher === undefined;
     this.#watcher?.close();
     this.#watcher = undefined;
-    // The start of a lock's waiter names its place in the queue, and is no position in the history.
+    // For a watch that waits for a lock, `startRevision` identifies the waiter in the wait queue, and so must not advance.
     if (holdersMax === 0 && (startRevision === 0 || (!isNew && startRevision <= revision))) {
       this.#options = { ...this.#options, startRevision: revision + 1 };
     }

@@ -2,8 +2,8 @@
  * Checks a running member's files, and replaces damaged ones from memory. A member reads them only at a start otherwise, and damage would
  * show when the files are needed, perhaps at several members at once.
  *
- * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A whole reading, daily by
- * default, finds the faults of a disk.
+ * A probe each second and at a clean stop finds the work of other programs, such as a cleanup of `*.log` files. A full verification, daily
+ * by default, finds the faults of a disk.
  */
 
 import { readdir } from 'node:fs';
@@ -24,7 +24,9 @@ import { readRepairs } from './records.js';
 const BYTES_PER_MS = (16 * 1024 * 1024) / 1000;
 const PROBE_MS = 1_000;
 const REPORTED_MS = 24 * 3_600_000;
-/** Milliseconds between two looks at a repair. The pause doubles every LOOKS_PER_DOUBLING, because each look may start a snapshot. */
+/**
+ * Milliseconds between checks whether a file is replaced. The pause doubles every POLLS_PER_DOUBLING, because each may start a snapshot.
+ */
 const LOOK_MS = 50;
 const LOOK_MS_MAX = 10_000;
 const LOOKS_PER_DOUBLING = 8;
@@ -74,7 +76,7 @@ export class FileCheck {
     return { ...this.#metrics, damaged: Math.min(1, this.#damaged.size), formerState: Number(hasFormerState) };
   }
 
-  /** The latest damage, until a day after it was found and replaced. A daily cleanup thus stays in sight. */
+  /** The latest damage, until a day after it was found and replaced. Damage by a daily cleanup job thus stays visible. */
   get damage(): FileDamage | undefined {
     const last = this.#lastDamage;
     const isReplaced = this.#damaged.size === 0;
@@ -107,7 +109,7 @@ export class FileCheck {
   async probe(): Promise<void> {
     for (const needed of this.#files.list()) {
       await this.#check(needed, needed.probe).catch((error: unknown) => {
-        // A lack of file descriptors, for example, says nothing about the file. The whole reading reports such errors.
+        // A lack of file descriptors, for example, says nothing about the file. The full verification reports such errors.
         if (!(error instanceof DiskError)) throw error;
       });
     }
@@ -168,7 +170,7 @@ export class FileCheck {
       if (!this.#isClosed) await this.#attempt(() => needed.replace());
       await this.#pause(backoffMs(Math.floor(looks / LOOKS_PER_DOUBLING), LOOK_MS, LOOK_MS_MAX));
     }
-    // A cleanup may have removed another file just after its probe. The member must not count as whole without that file.
+    // A cleanup may have removed another file just after its probe. The member must not count as intact without that file.
     await this.probe();
     this.#damaged.delete(needed.file);
     this.#options.trace.event('file-replaced', { file: needed.file });

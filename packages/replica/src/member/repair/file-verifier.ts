@@ -109,7 +109,7 @@ export class FileVerifier {
   }
 
   /**
-   * Follows the chain of checksums from the segment's header to the last frame that the member has written. `isLast` tells whether that
+   * Follows the chain of checksums from the segment's header to the last frame that the member has written. `isLast` returns whether that
    * frame is still the last one.
    */
   async segment({ path, sequence, endBytes, chain: lastChain }: WrittenSegment, isLast: () => boolean): Promise<void> {

@@ -42,7 +42,7 @@ export interface AskingOptions extends Pick<MemberSettings, 'name' | 'cluster' |
   readonly addresses: readonly string[];
   /** Milliseconds to wait for a healthy majority. */
   readonly retryForMs: number;
-  /** Makes the request durable. Called before the first request, so a member that reaches nobody writes nothing. */
+  /** Records the pending repair on disk. Called before the first request, so a member that reaches nobody writes nothing. */
   readonly asking: () => Promise<void>;
 }
 

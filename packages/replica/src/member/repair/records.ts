@@ -27,7 +27,7 @@ export interface PendingRepair extends DirectoryOwner {
 export interface RepairRecord {
   /** Number of completed repairs. */
   readonly repairs: number;
-  /** Date of the last completed repair in milliseconds since 1970, or 0. */
+  /** Time of the last completed repair in milliseconds since 1970, or 0. */
   readonly repairedAtMs: number;
   readonly pending?: PendingRepair | undefined;
 }

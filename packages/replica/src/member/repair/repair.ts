@@ -157,7 +157,7 @@ class Repair {
     if (!result.ok) return result.message;
     const { memberId: newId, members } = result.value;
     this.peers = members.filter(({ id }) => id !== newId).map(({ id, peerAddress: address }) => ({ id, address }));
-    // After the next write, the folder may hold files of this repair.
+    // Delete the previous repair's files now: after the next write, the folder may hold files of this repair.
     await rm(this.#kept, { recursive: true, force: true });
     await this.#save({ pending: { ...pending, newId } });
     await this.#renew(pending, newId);

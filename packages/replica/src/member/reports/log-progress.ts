@@ -11,7 +11,7 @@
 import type { Clock } from '@quorate/io';
 import type { Phases } from './traffic-report.js';
 
-/** Turns that begin within this many milliseconds share a sample, so the samples of a busy member cover 20 s. */
+/** Turns of the main loop that begin within this many milliseconds share a sample, so the samples of a busy member cover 20 s. */
 const SAMPLE_MS = 5;
 const SAMPLES = 4096;
 

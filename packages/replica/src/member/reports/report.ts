@@ -24,9 +24,9 @@ import {
 } from './traffic-report.js';
 
 export interface ReportRequest {
-  /** The `run` of the latest report that the asker has. */
+  /** The `run` of the latest report that the requester has. */
   readonly run: number;
-  /** Number of the latest event that the asker has of that run. */
+  /** Number of the latest event that the requester has of that run. */
   readonly eventNumber: number;
   readonly withWatchers: boolean;
   readonly withSlowRequests?: boolean | undefined;
@@ -66,7 +66,7 @@ export interface ReportedWatcher {
 /** The part of a report that only the server around a member knows. */
 export interface ServerReport {
   readonly release: string;
-  /** The reason why the member gives way to a second cluster, if it does. */
+  /** The reason why the member yields to another cluster after a split brain, if it does. */
   readonly givesWay?: string | undefined;
   /** The latest slow requests, the oldest first, if they were asked for. */
   readonly slowRequests?: readonly SlowRequest[] | undefined;

@@ -35,7 +35,7 @@ export interface SlowRequest extends Phases {
   readonly responseBytes: number;
 }
 
-/** Begins or ends a measurement of a member's load. The asker chooses a random `id`. */
+/** Begins or ends a measurement of a member's load. The requester chooses a random `id`. */
 export interface LoadRequest {
   readonly id: string;
   /** Number of segments in a key prefix. Set to begin the measurement, and undefined to end it. */

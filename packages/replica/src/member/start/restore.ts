@@ -149,7 +149,7 @@ export async function restoreState(
         output.add(slice);
         progress(slice.length);
         if (output.full.length > 0) await target.write(output);
-        // The disk begins its next operation only in a turn of the event loop, and should work while this loop does.
+        // The disk begins its next operation only in an iteration of the event loop, and should work while this loop does.
         await setImmediate();
       }
     });

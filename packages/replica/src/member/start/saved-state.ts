@@ -32,7 +32,7 @@ export class SavedStateReader {
     return this.#unframer.header;
   }
 
-  /** The member directory of a cluster that is restored from this backup. It is known once the sink has received data. */
+  /** The member list of a cluster that is restored from this backup. It is known once the sink has received data. */
   restored(members: readonly RecordedMember[]): Directory {
     return this.#stream.finish().restored(members, this.header?.metadata.index ?? 0);
   }

@@ -126,7 +126,7 @@ class StartListener {
   #listener: QueryListener | undefined;
   #view: Uint8Array = new Uint8Array(0);
   #called: (caller: CallingPeer) => void = () => {};
-  /** Whether the last wait for a caller has found none. */
+  /** Whether no peer connected during the last waitForPeer(). */
   isUndialled = false;
 
   constructor(addresses: readonly string[], transport: Transport) {
@@ -134,7 +134,7 @@ class StartListener {
     this.#transport = transport;
   }
 
-  /** Starts listening, and answers the peers' membership queries with the given view. */
+  /** Starts listening, and responds to the peers' membership queries with the given view. */
   async answer(own: PeerView): Promise<void> {
     this.#view = encodePeerView(own);
     await this.#listen();

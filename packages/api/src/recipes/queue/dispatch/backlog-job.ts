@@ -8,18 +8,19 @@ export class BacklogJob implements Ranked {
   addedRevision = 0;
   /** Revision at which the job's value was last written. */
   modRevision = 0;
-  /** Revision at which the job was last seen to come back: from a delay or a claim, or after its group's previous turn. */
+  /** Revision at which the job was last requeued: its delay or claim ended, or the previous job of its group did. */
   rejoinedRevision = 0;
   /** Revision of the latest event about the job. */
   seenRevision = 0;
   priority = 0;
-  /** The line of the job's group, if the job is known to have the turn there. */
+  /** The key prefix of the job's group, if the job is known to hold the group lock. */
   line: string | undefined;
   isDelayed = false;
-  /** Whether the job waits for its turn in its group. */
+  /** Whether the job waits for an earlier job of its group. */
   isBehind = false;
   claim: KeyState | undefined;
   ranked: KeyState | undefined;
+  /** The marker keys that count crashes, with the job running alone or beside others (keys.ts). */
   alone: KeyState | undefined;
   shared: KeyState | undefined;
   postponed: KeyState | undefined;
@@ -39,7 +40,7 @@ export class BacklogJob implements Ranked {
     return this.ranked?.modRevision ?? this.addedRevision;
   }
 
-  /** A new dispatcher has seen no job come back. The job's last retry or postponement then stands in for that moment. */
+  /** Revision since which the job is ready. A new dispatcher has seen no requeue, and uses the job's last retry or postponement instead. */
   get readyRevision(): number {
     return Math.max(this.rankRevision, this.modRevision, this.postponed?.modRevision ?? 0, this.rejoinedRevision);
   }

@@ -1,12 +1,12 @@
 /**
- * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher offers jobs
- * from the copy, which lags behind the store.
+ * A copy of a queue's state without the jobs' values: which jobs exist, and which are claimed or delayed. A dispatcher offers jobs from the
+ * copy, which lags behind the store.
  *
- * A job that comes back *rejoins* the line at its end, and so does the next job of a group. That one rule makes the queue fair.
+ * A job whose delay or claim ends is *requeued* at the back, and so is the next job of a group. That one rule makes the queue fair.
  *
- * The copy holds only the front of a long queue: the waiting jobs before its *horizon*, and the jobs that have a claim or a crash, or have
- * rejoined. The horizon moves on when few jobs are ready (pages.ts), and back when many are. Any other job is read when an event shows that
- * it may be ready.
+ * The copy holds only the front of a long queue: the waiting jobs ranked before the *load boundary*, and the jobs that have a claim or a
+ * crash, or were requeued. The boundary advances when few jobs are ready (pages.ts), and moves back when many are. Any other job is read
+ * when an event shows that it may be ready.
  */
 import type { JobRevision } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
@@ -18,19 +18,19 @@ import { BacklogJob } from './backlog-job.js';
 import { PAGES_MAX, Pages } from './pages.js';
 import { byPriorityAndAge, hasRejoined, type Rank, ReadyJobs } from './ready-jobs.js';
 
-/** Most jobs that are read at a time with their values. */
+/** Maximum jobs that are read at a time with their values. */
 const LOOKUPS_MAX = 16;
-/** Most pages of rejoined jobs that are kept beside the front. Further ones fall back to the order in which they were added. */
+/** Maximum pages of requeued jobs in memory, beside the queue's front. Further jobs fall back to the order in which they were added. */
 const REJOINED_PAGES_MAX = 5;
-/** Most ended turns that are remembered. Each is needed only until its group gets the next turn. */
+/** Maximum number of remembered releases of group locks. Each is needed only until the group's next job gets the lock. */
 const ENDED_TURNS_MAX = 2_000;
-/** The horizon before the first job. */
+/** The rank before the first job: the load boundary while no page has been read. */
 const FRONT: Rank = { priority: Number.MAX_SAFE_INTEGER, rankRevision: 0 };
 
 /** The changes of one read or one batch of events. */
 export interface BacklogChanges {
   readonly entries: Iterable<BacklogJob>;
-  /** Marks that have outlived their job, because a process of an earlier release has finished it. */
+  /** Marker keys that have outlived their job, because a process of an earlier release has finished it. */
   readonly leftovers: KeyState[];
   /** The claims that have begun, and with the revision 0, those that have ended. */
   readonly claims: (JobRevision & { readonly lease: bigint })[];
@@ -45,7 +45,7 @@ function noChanges(): BacklogChanges {
 }
 
 export class Backlog {
-  /** Fewest jobs in a page. Tests lower the number. */
+  /** Minimum jobs in a page. Tests lower the number. */
   static pageJobs = 10_000;
   /** Revision up to which the copy is complete. */
   revision = 0;
@@ -57,16 +57,16 @@ export class Backlog {
   readonly #entries = new Map<string, BacklogJob>();
   /** The entries that must be read, because they may be ready. */
   readonly #unknown = new Set<BacklogJob>();
-  /** The revision at which each line's latest turn has ended, oldest first. */
+  /** The revision at which each group's lock was last released, by group prefix, oldest first. */
   readonly #endedTurns = new Map<string, number>();
-  /** The place that was deleted last. If the same revision writes the line's `turn` key, the place's job has the turn. */
+  /** The position key that was deleted last. If the same revision writes the group's lock key, that position's job holds the lock. */
   #leftPlace: KeyState | undefined;
   #changes = noChanges();
   /** True once a job may have no entry. */
   #isPartial = false;
-  /** The rank from which waiting jobs may have no entry. */
+  /** The rank from which waiting jobs may not have been loaded. Undefined once the queue has been read to its end. */
   #horizon: Rank | undefined;
-  /** Number of ready jobs beyond which the horizon moves back. */
+  /** Number of ready jobs above which the last ones are dropped from memory. */
   #readyMax: number;
 
   /** With Infinity as `pageJobs`, the copy is always whole. */
@@ -113,7 +113,9 @@ export class Backlog {
   #readTurn({ key, value, modRevision }: KeyValue): void {
     const line = textOf(key);
     const entry = this.#keys.lineIn(line) === line ? this.#entries.get(textOf(value)) : undefined;
-    if (entry !== undefined) Object.assign(entry, { line, rejoinedRevision: modRevision });
+    if (entry === undefined) return;
+    entry.line = line;
+    entry.rejoinedRevision = modRevision;
   }
 
   /** Whether extend() has something to read. */
@@ -148,7 +150,10 @@ export class Backlog {
     const read = await Promise.all(entries.map(async (entry) => ({ entry, keys: await pages.job(entry.id) })));
     const current = read.filter(({ entry }) => entry.seenRevision <= revision);
     for (const { entry, keys } of current) {
-      Object.assign(entry, { addedRevision: 0, isDelayed: false, isBehind: false, isKnown: true });
+      entry.addedRevision = 0;
+      entry.isDelayed = false;
+      entry.isBehind = false;
+      entry.isKnown = true;
       for (const found of keys) this.#see(found, true);
     }
     await see(
@@ -159,7 +164,7 @@ export class Backlog {
     );
   }
 
-  /** Moves the horizon on until enough jobs are ready. No event may be applied meanwhile. */
+  /** Loads further pages until enough jobs are ready. No event may be applied meanwhile. */
   async extend(store: BasicStore, call: CallOptions, see: See): Promise<void> {
     if (this.#horizon === undefined) return;
     // The first page is short, so that the first job starts soon.
@@ -197,7 +202,7 @@ export class Backlog {
       if (claim?.lease === lease) yield { id, revision: claim.createRevision };
   }
 
-  /** Leaves a key alone until its value changes. */
+  /** Stops offering a job until its value changes. */
   skip(id: string, modRevision: number): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
@@ -250,7 +255,7 @@ export class Backlog {
     this.#entries.delete(entry.id);
   }
 
-  /** Moves the horizon back, so that about one page of jobs is ready. */
+  /** Moves the load boundary back, so that only about one page of ready jobs stays in memory. */
   #shorten(): void {
     const ready = this.ready.byAge();
     let rejoined = 0;
@@ -273,7 +278,7 @@ export class Backlog {
     return entry;
   }
 
-  /** Completes a change of `some` entries, or of all. */
+  /** Returns the collected changes, and notes which of `some` entries (default: all) must still be read. */
   #changed(revision: number, some: Iterable<BacklogJob> | undefined): BacklogChanges {
     this.revision = revision;
     const entries = some ?? [...this.#entries.values()];
@@ -298,7 +303,8 @@ export class Backlog {
     const entry = this.#changing(name.id);
     // The revision that adds or deletes a job writes all its other keys too.
     if (name.kind === 'jobs' && (!exists || found.version === 1)) entry.isKnown = true;
-    // A page that was read after the wait had ended may have taken the job for one without a priority.
+    // The job's delay or group wait has ended, but its entry never knew of it. A page that was read since may have missed the job's
+    // priority.
     const isMissed = name.kind === 'delays' ? !entry.isDelayed : name.kind === 'behind' && !entry.isBehind;
     if (isMissed && !exists && entry.addedRevision > 0) entry.isKnown = false;
     if (!exists && (name.kind === 'delays' || name.kind === 'claims')) entry.rejoinedRevision = found.modRevision;
@@ -332,7 +338,7 @@ export class Backlog {
     return undefined;
   }
 
-  /** Follows an event of a line. Returns the job that has got the turn, if any. */
+  /** Applies an event on one of a group's keys. Returns the job that has acquired the group lock, if any. */
   #seeLine(line: string, found: KeyState, exists: boolean): BacklogJob | undefined {
     const [ended, place] = [this.#endedTurns, this.#leftPlace];
     if (found.key !== line) {
@@ -367,7 +373,7 @@ export class Backlog {
     else if (kind !== 'priority') entry[kind] = found;
     else if (priority === entry.priority) this.#rank(entry, found, found === undefined ? 0 : priority);
     else if (found !== undefined) {
-      // A job has two such marks if its id was used before. The newer mark counts.
+      // A job has two priority markers if its id was used before. The newer one counts.
       const isNewer = found.modRevision > (entry.ranked?.modRevision ?? 0);
       const older = isNewer ? entry.ranked : found;
       if (older !== undefined) this.#changes.leftovers.push(older);
@@ -380,7 +386,7 @@ export class Backlog {
     entry.priority = priority;
   }
 
-  /** Drops the marks that belong to an earlier job. A claim may fail until they are deleted, and that deletion counts as a change. */
+  /** Drops the markers of an earlier job with this id. A claim may fail until they are deleted, and that deletion counts as a change. */
   #dropLeftovers(entry: BacklogJob): void {
     const { ranked, addedRevision } = entry;
     if (ranked !== undefined && addedRevision === 0) {
@@ -389,7 +395,7 @@ export class Backlog {
     }
     for (const kind of ['alone', 'shared', 'postponed'] as const) {
       const mark = entry[kind];
-      // An import writes a postponement's mark before its job.
+      // An import writes the `postponed` marker before its job.
       if (mark === undefined || (addedRevision > 0 && (kind === 'postponed' || mark.createRevision >= addedRevision)))
         continue;
       this.#changes.leftovers.push(mark);

@@ -1,11 +1,12 @@
 /**
- * Deals a queue's ready jobs out to the workers that ask for them, each job to one worker at a time. offer-book.ts shows an offer's life.
+ * Assigns a queue's ready jobs to the workers that ask for them, each job to one worker at a time. offer-book.ts shows an offer's states.
  *
  * An *offer* is only advice. The worker writes the claim, which compares everything that the offer relied on. So an offer that is lost,
  * late or wrong costs time, and never an attempt.
  *
- * Free slots are served first, and busy slots then get spares, which all have one priority. The dealer recalls a spare whenever it is in
- * the way: for an idle worker, for a more urgent job, or because too many jobs have overtaken it. A successor gives way to any ready job.
+ * A worker has one *slot* for each job that it may run at a time. Free slots are served first. Busy slots then get a prefetched job
+ * (`spare` in the protocol), all of one priority. A prefetched job is withdrawn for an idle worker, for a more urgent job, or because too
+ * many jobs have overtaken it. The offer of a group's next job (`successor`) is withdrawn once any other job is ready.
  */
 import type { DispatchRequest, DispatchResponse, MessageInit } from '@quorate/proto';
 import type { BasicStore } from '../../../store/basic-store.js';
@@ -16,9 +17,9 @@ import type { Groups } from './groups.js';
 import { isHolding, type Offer, OfferBook, type OfferState, type Taker } from './offer-book.js';
 import { Spread } from './spread.js';
 
-/** Milliseconds after which an open offer lapses, because its worker may be frozen. The check takes up to half as long again. */
+/** Milliseconds after which an unused offer expires, because its worker may be frozen. The check takes up to half as long again. */
 const OFFER_MS = 500;
-/** A spare is overdue once it is this many milliseconds old, and all spares could have been replaced OVERDUE_ROUNDS times. */
+/** A prefetched job is overdue after this many milliseconds, if all offered jobs could have been claimed OVERDUE_ROUNDS times meanwhile. */
 const OVERDUE_MS = 100;
 const OVERDUE_ROUNDS = 2;
 
@@ -43,9 +44,9 @@ export class Dealer {
   readonly #byLease = new Map<bigint, Taker>();
   /** The workers with free slots, longest waiting first, each with the number of jobs that it waits for. */
   readonly #wantingJobs = new Map<Taker, number>();
-  /** The workers whose busy slots lack spares, likewise. */
+  /** The workers that want prefetched jobs for their busy slots, longest waiting first, each with the number that it wants. */
   readonly #wantingSpares = new Map<Taker, number>();
-  /** The ready jobs that were overdue as spares, and now wait for a free slot. */
+  /** The ready jobs that waited too long while prefetched. They now go only to a worker with a free slot. */
   readonly #overdue = new WeakSet<BacklogJob>();
   readonly #news = new Map<Taker, News>();
   #claimsSeen = 0;
@@ -124,12 +125,12 @@ export class Dealer {
     }
     for (const id of returned) {
       const offer = offers.get(id, worker);
-      // A worker that clears its process for a declined job (suspects.ts) must still learn that another has claimed the job.
+      // A worker that drains its process to run a declined job alone (suspects.ts) must still learn that another has claimed the job.
       if (offer?.state === 'declined') offers.move(offer, 'lapsed');
       else if (offer !== undefined && isHolding(offer)) offers.end(offer);
     }
     count(this.#wantingJobs, worker, wanted);
-    // A slot that has become free needs no spare any more.
+    // A slot that has become free needs no prefetched job any more.
     if (worker.keepsSpares) count(this.#wantingSpares, worker, spares - wanted);
     this.#deal();
     this.#respond();
@@ -143,7 +144,7 @@ export class Dealer {
     this.#provideSpares();
   }
 
-  /** Recalls the spares that a long job keeps waiting, and those that would start before a more urgent job. */
+  /** Withdraws the prefetched jobs that wait behind a long job, and those that would start before a more urgent job. */
   #recallSpares(): void {
     for (const spare of this.#offers.in.spare) {
       const { job, worker, sinceMs, claimsBefore } = spare;
@@ -151,14 +152,14 @@ export class Dealer {
       if (isOvertaken && this.#store.clock.nowMs() - sinceMs >= OVERDUE_MS) {
         this.#overdue.add(job);
         this.#recall(spare);
-        // The slot would keep its next spare waiting too.
+        // The long job would keep another prefetched job waiting too, so send no replacement.
         count(this.#wantingSpares, worker, -1);
       } else if ((this.#firstFor(worker) ?? job).priority > job.priority) this.#recall(spare);
       else return;
     }
   }
 
-  /** Offers one job to each waiting worker in turn, and to silent ones only what is left. */
+  /** Offers jobs to the waiting workers, round-robin. Unresponsive workers get only what is left. */
   #serveFreeSlots(): void {
     for (const isSilent of [false, true]) {
       for (const worker of this.#wantingJobs.keys()) {
@@ -168,19 +169,21 @@ export class Dealer {
     }
   }
 
-  /** Offers the next job. Takes another worker's spare if that is more urgent, the only job, or holds the last permit. */
+  /**
+   * Offers the next job. Takes another worker's prefetched job if that is more urgent, the only job, or holds the rate limit's last permit.
+   */
   #serve(worker: Taker): boolean {
     const next = this.#next(worker);
     if (next !== undefined && this.#comparedToSpares(next) >= 0 && this.#offer(next, worker, 'open')) return true;
     if (next === undefined && worker.isSilent) return false;
     const [successor] = this.#offers.in.successor;
-    // A successor is of use only for its permit.
+    // Withdrawing the offer of a group's next job frees no ready job, only its permit of the rate limit.
     this.#recall(this.#spareOfAnother(worker) ?? (next && successor));
     const first = this.#firstFor(worker);
     return first !== undefined && this.#offer(first, worker, 'open');
   }
 
-  /** The worker's own spare is on its way there, and the free slot will use it. */
+  /** Skips the worker's own prefetched jobs: they are already on their way, and its free slot will use one. */
   #spareOfAnother(worker: Taker): Offer | undefined {
     for (const spare of this.#offers.in.spare) if (spare.worker !== worker) return spare;
     return undefined;
@@ -197,13 +200,13 @@ export class Dealer {
     }
   }
 
-  /** Returns by how much a job's priority exceeds that of the spares, or 0 if there is no spare. */
+  /** Returns by how much a job's priority exceeds that of the prefetched jobs, or 0 if there are none. */
   #comparedToSpares({ priority }: BacklogJob): number {
     const [spare] = this.#offers.in.spare;
     return spare === undefined ? 0 : priority - spare.job.priority;
   }
 
-  /** Whether a group may go on at once, because no other job waits. */
+  /** Whether a group's next job may start right after the previous one, because no other job waits. */
   get #maySucceed(): boolean {
     const { ready, hasUnknown, isLacking, isPaused } = this.#backlog;
     return ready.size === 0 && this.#offers.in.spare.size === 0 && !hasUnknown && !isLacking && !isPaused;
@@ -217,7 +220,7 @@ export class Dealer {
     if (!isWanted()) return;
     void this.#groups.successorIn(running.line).then((place) => {
       if (place === undefined || !isWanted() || this.#offers.holderOf(place.id) !== undefined) return;
-      // The job stays outside the backlog, because it is not ready. One write has added the job and its place.
+      // The job stays outside the backlog, because it is not ready. One write has added the job and its position key.
       const job = new BacklogJob(place.id, true);
       job.modRevision = place.revision;
       this.#offer(job, worker, 'successor', id);
@@ -225,7 +228,7 @@ export class Dealer {
     });
   }
 
-  /** Returns false if no permit is free. */
+  /** Offers a job to a worker. Returns false if the rate limit has no free permit. */
   #offer(job: BacklogJob, worker: Taker, state: OfferState, follows = ''): boolean {
     const offer = this.#offers.add(job, worker, state, this.#claimsSeen);
     if (offer === undefined) return false;
@@ -235,7 +238,7 @@ export class Dealer {
     return true;
   }
 
-  /** A frozen worker would get its lapsed jobs back whenever the sound workers are busy for a moment, so those do not suit it. */
+  /** Excludes declined jobs, and an unresponsive worker's expired offers. It would get those back whenever the healthy workers are busy. */
   #suits(worker: Taker, { id }: BacklogJob): boolean {
     const state = this.#offers.get(id, worker)?.state;
     return state !== 'declined' && !(state === 'lapsed' && worker.isSilent);
@@ -245,7 +248,7 @@ export class Dealer {
     return this.#backlog.ready.first((job) => this.#suits(worker, job));
   }
 
-  /** Returns the first ready job that the worker may get, or after lost races, another near the front. */
+  /** Returns the first ready job that the worker may get, or after races lost to other dispatchers, another near the front. */
   #next(worker: Taker): BacklogJob | undefined {
     const first = this.#firstFor(worker);
     const lacksPermit = worker.permits > 0 && this.#offers.permitsOf(worker.periodMs).size >= worker.permits;
@@ -253,7 +256,7 @@ export class Dealer {
     return this.#spread.choose(first, (job) => this.#suits(worker, job));
   }
 
-  /** Ends an offer and tells its worker, which gets another spare in place of one. */
+  /** Withdraws an offer and notifies its worker. A prefetched job will be replaced by another. */
   #recall(offer: Offer | undefined): void {
     if (offer === undefined) return;
     const { job, worker, state } = offer;

@@ -18,7 +18,7 @@ import { Dealer } from './dealer.js';
 import { Groups } from './groups.js';
 import type { Taker } from './offer-book.js';
 
-/** Number of leftover marks that one transaction deletes. etcd allows 128 operations. */
+/** Number of stale marker keys that one transaction deletes. etcd allows 128 operations. */
 const SWEPT_MAX = 100;
 
 const KEYS_ONLY = { keysOnly: true, previous: false, noPut: false, noDelete: false } as const;
@@ -71,7 +71,7 @@ export class Dispatcher {
 
   /** Serves a worker until the signal is aborted or the dispatcher ends. */
   async serve(applicant: Applicant, signal: AbortSignal): Promise<void> {
-    const worker = { ...applicant, claimedRevision: 0, keepsSpares: false, isSilent: false };
+    const worker: Taker = { ...applicant, claimedRevision: 0, keepsSpares: false, isSilent: false };
     this.#workers.add(worker);
     if (this.#hasRead) this.#dealer.join(worker);
     const stops: (() => void)[] = [];
@@ -129,7 +129,7 @@ export class Dispatcher {
       await this.#sweep(leftovers.slice(from, from + SWEPT_MAX));
   };
 
-  /** Deletes marks that have outlived their jobs. */
+  /** Deletes marker keys that have outlived their jobs. */
   async #sweep(marks: readonly KeyState[]): Promise<void> {
     const deletions = marks.map(({ key, modRevision }) =>
       op.txn([when.modRevision(key, '=', modRevision)], [op.delete(key)]),

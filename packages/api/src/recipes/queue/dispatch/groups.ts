@@ -1,9 +1,9 @@
 /**
- * Gives the jobs of each group their turns. A job with a group is added *behind*, which hides it like a delay, and gets a *place* in its
- * group's *line*. When a group has no `turn` key, one transaction writes that key and releases the first job in the line. The job is then
- * like any other, and its end deletes the `turn` key, or passes it to the job's successor (dealer.ts). keys.ts lists the keys.
+ * Lets the jobs of each group run one at a time, in order. A job with a group is added with a `behind` key, which blocks it like a delay,
+ * and a *position key* in its group. When the group has no *lock key*, one transaction writes that key and unblocks the first job. The job
+ * is then like any other, and its end deletes the lock key, or passes it to the group's next job (dealer.ts). keys.ts lists the keys.
  *
- * New jobs join at the back of a line. A dispatcher that lags is therefore late, but never wrong about which job is first.
+ * New jobs join at the back of their group. A dispatcher that lags is therefore late, but never wrong about which job is first.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import { prefixRange } from '../../../arguments/selection.js';
@@ -19,22 +19,22 @@ import { isRetryable, persist } from '../../retry.js';
 import type { QueueKeys } from '../keys.js';
 import { afterFolder, PAGES_MAX, SORT_DEADLINE_MS } from './pages.js';
 
-/** Most groups in one transaction, and most that a scan contributes. etcd allows 128 operations. */
+/** Maximum groups in one transaction, and the maximum that a scan contributes. etcd allows 128 operations. */
 const BATCH_MAX = 100;
 const SCANNED_MAX = 50;
-/** Most keys in one read of a scan, and most lines that a scan sorts by their age. */
+/** Maximum keys in one read of a scan, and maximum groups that a scan sorts by their age. */
 const SCAN_KEYS_MAX = 2_000;
 const SORTED_LINES_MAX = 50_000;
-/** Most changed groups that are remembered. A scan finds the others. */
+/** Maximum changed groups that are remembered. A scan finds the others. */
 const CHANGED_MAX = 10_000;
-/** Most places of a line that is read whole for each turn. */
+/** A group with at most this many waiting jobs is read whole each time its next job is needed. */
 const SHORT_PLACES_MAX = 8;
-/** Most lines whose fronts are kept. Beyond that, only those of very long lines are. */
+/** Maximum number of groups whose first positions are cached. Beyond that, only those of very long groups are. */
 const FRONTS_MAX = 1_000;
 /** Shortest pause in milliseconds between two scans of all groups, and the pause as a multiple of a scan's duration. */
 const SCAN_PAUSE_MS = 60_000;
 const SCAN_PAUSE_FACTOR = 20;
-/** Milliseconds between two looks at the worker whose removed job keeps a turn, and most looks. */
+/** Milliseconds between checks of a worker whose removed job still holds a group lock, and the maximum number of checks. */
 const KEPT_LOOK_MS = 2_000;
 const KEPT_LOOKS_MAX = 300;
 
@@ -47,16 +47,16 @@ export class Groups {
   readonly #store: BasicStore;
   readonly #keys: QueueKeys;
   readonly #signal: AbortSignal;
-  /** The lines that may lack a turn. */
+  /** The prefixes of the groups whose lock may be free. */
   readonly #changed = new Set<string>();
-  /** The first places of long lines, last first. Some may have gone since. */
+  /** The cached first positions of long groups, in reverse order. Some may have been deleted since. */
   readonly #fronts = new Map<string, GroupPlace[]>();
   #frontPlaces = 0;
   /** The key at which the running scan goes on. */
   #scanFrom: Uint8Array | undefined;
-  /** The lines that the scan has found and not yet served, oldest last. */
+  /** The groups that the scan has found and not yet served, oldest last. */
   #scanned: string[] = [];
-  /** The lines whose turns removed jobs keep, each with the revision of its `turn` key and the number of looks at it. */
+  /** The groups whose lock a removed job still holds, each with the revision of its lock key and the number of checks so far. */
   readonly #kept = new Map<string, { readonly revision: number; looks: number; isAwaited: boolean }>();
   #isScanDue = true;
   #scanBegunMs = 0;
@@ -75,7 +75,7 @@ export class Groups {
     return this.#changed.size + this.#frontPlaces + this.#scanned.length + this.#kept.size;
   }
 
-  /** Reports a change of a line. `hasTurn` says that the change has given a job the turn. */
+  /** Records a change to a group's keys. `isLocked` says that the change has given a job the group lock. */
   see(line: string, hasTurn: boolean): void {
     if (hasTurn) this.#changed.delete(line);
     else if (this.#changed.size < CHANGED_MAX) this.#changed.add(line);
@@ -106,7 +106,9 @@ export class Groups {
     this.#stopTimer?.();
   }
 
-  /** An earlier release's remove() deletes a job but not its turn, and that deletion names no group. Only a scan finds such a turn. */
+  /**
+   * An earlier release's remove() deletes a job but not its group lock, and that deletion names no group. Only a scan finds such a lock.
+   */
   #scanLater(): void {
     const scan = (): void => {
       this.#stopTimer = undefined;
@@ -116,7 +118,7 @@ export class Groups {
     this.#stopTimer ??= this.#store.clock.after(this.#scanPauseMs, scan, true);
   }
 
-  /** Finds the next lines of the scan, if one is running or due. The scan jumps over the rest of a long line. */
+  /** Finds the next groups of the scan, if one is running or due. The scan jumps over the rest of a long group. */
   async #scan(): Promise<void> {
     const all = prefixRange(octets(this.#keys.groups));
     if (this.#scanFrom === undefined) {
@@ -142,7 +144,7 @@ export class Groups {
     this.#scanned = [...ages].toSorted(([, one], [, other]) => other - one).map(([line]) => line);
   }
 
-  /** A step whose condition is false needs no repetition: the change that made it false is reported to see(). */
+  /** Unblocks each group's next job. A write whose condition is false needs no retry: onChange() gets the change that made it false. */
   async #advance(lines: readonly string[]): Promise<void> {
     const steps = (await Promise.all(lines.map((line) => this.#stepOf(line)))).filter((step) => step !== undefined);
     if (steps.length === 0) return;
@@ -153,7 +155,9 @@ export class Groups {
     });
   }
 
-  /** Returns the write that moves a line on, unless the line is empty or one of its jobs has its turn. */
+  /**
+   * Returns the write that gives the group lock to the next job, or frees a stale lock. Undefined if the group is empty or its lock in use.
+   */
   async #stepOf(line: string): Promise<Operation | undefined> {
     const keys = this.#keys;
     const read = await this.#range({ ...prefixRange(octets(line)), limit: SHORT_PLACES_MAX });
@@ -189,8 +193,8 @@ export class Groups {
   }
 
   /**
-   * Plans the next look at a turn that a removed job keeps (removal.ts), because its worker may die. Returns false after the last look: a
-   * worker that never got the response to its claim knows nothing of the turn.
+   * Schedules the next check of a group lock that a removed job holds (removal.ts), because its worker may die. Returns false after the
+   * last check: a worker that never got the response to its claim does not know that it must release the lock.
    */
   #looksAgain(line: string, revision: number): boolean {
     const known = this.#kept.get(line);
@@ -206,14 +210,14 @@ export class Groups {
     return ++kept.looks <= KEPT_LOOKS_MAX;
   }
 
-  /** Returns the first job that waits in a line. The reads ask no quorum, and an error means none, because the result is only advice. */
+  /** Returns the first job that waits in a group. The reads ask no quorum, and an error means none, because the result is only advice. */
   successorIn(line: string): Promise<GroupPlace | undefined> {
     return this.#range({ ...placesOf(line), limit: SHORT_PLACES_MAX, serializable: true })
       .then((read) => this.#firstOf(line, read, true))
       .catch(() => undefined);
   }
 
-  /** Finds the first place, given a `read` of a few. The store sorts a long line for each page, so a page is a fixed share of the line. */
+  /** Finds a group's first position, given a `read` of a few. The store sorts the group for each page, so a page is a fixed share of it. */
   async #firstOf(
     line: string,
     { keyValues, more, count }: RangeResult,
@@ -227,9 +231,9 @@ export class Groups {
     for (let first = kept.at(-1); first !== undefined; first = kept.at(-1)) {
       const read = await this.#range({ key: octets(line + first.id), keysOnly: true, serializable });
       if (read.keyValues[0]?.modRevision === first.revision) return first;
-      // A member that lags may not have the place yet.
+      // A member that lags may not have the position key yet.
       if (read.revision < first.revision) return undefined;
-      // Another call may have changed the front meanwhile.
+      // Another call may have changed the cached positions meanwhile.
       if (kept.at(-1) !== first || this.#fronts.get(line) !== kept) break;
       kept.pop();
       this.#frontPlaces -= 1;
@@ -259,7 +263,7 @@ export class Groups {
   }
 }
 
-/** Returns the range of a line without its `turn` key. */
+/** Returns the range of a group's position keys, which excludes its lock key. */
 function placesOf(line: string): MessageInit<RangeRequest> {
   return { ...prefixRange(octets(line)), key: octets(`${line}\0`) };
 }

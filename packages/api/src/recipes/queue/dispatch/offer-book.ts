@@ -1,16 +1,16 @@
 /**
- * A dealer's offers. An offer of one job to one worker has one record, in one of five states:
+ * A dispatcher's outstanding offers. An offer of one job to one worker has one record, in one of five states:
  *
  *     open        A free slot is about to claim the job.
- *     spare       A busy slot will claim the job in the write of its result.
+ *     spare       Prefetched: a busy slot will claim the job in the write of its result.
  *     successor   Like a spare, but the job is not ready: it is next in the group of the slot's running job.
- *     lapsed      Other workers may get the job, but this one may still count on it.
+ *     lapsed      Expired: other workers may get the job, but this one may still count on it.
  *     declined    Like a lapsed offer, and this worker does not get the job again.
  *
  *     spare, successor -- taken --> open -- unused for too long --> lapsed <-- returned -- declined <-- declined -- any state
  *
  * An offer in the first three states *holds* its job and a permit, so that no other worker gets them. Such an offer ends when the worker
- * claims or returns the job, or the dealer recalls it. Every offer ends when its job changes or its worker leaves.
+ * claims or returns the job, or the dispatcher withdraws it. Every offer ends when its job changes or its worker leaves.
  */
 import type { Applicant } from '../../../store/backend.js';
 import type { BasicStore } from '../../../store/basic-store.js';
@@ -20,13 +20,13 @@ import { Permits } from './permits.js';
 
 export type OfferState = 'open' | 'spare' | 'successor' | 'lapsed' | 'declined';
 
-/** A worker, as its dealer knows it. */
+/** A worker, as its dispatcher knows it. */
 export interface Taker extends Applicant {
   /** Revision of the worker's latest claim. */
   claimedRevision: number;
-  /** False for a worker of release 0.8.0, which gets neither spares nor successors. */
+  /** False for a worker of release 0.8.0, which is offered no job in advance. */
   keepsSpares: boolean;
-  /** True if the worker has let an offer lapse, and has sent nothing since. */
+  /** True if the worker has let an offer expire, and has sent nothing since. */
   isSilent: boolean;
 }
 
@@ -35,7 +35,7 @@ export interface Offer {
   readonly worker: Taker;
   /** The permit of the rate limit, or 0. */
   readonly permit: number;
-  /** Number of claims that the dealer had seen before this offer. */
+  /** Number of claims that the dispatcher had seen before this offer. */
   readonly claimsBefore: number;
   state: OfferState;
   /** Time at which the offer entered its state, in milliseconds. */
@@ -73,7 +73,7 @@ export class OfferBook {
     return size;
   }
 
-  /** Number of the offers that hold a job. */
+  /** Number of offers that reserve their job, so that no other worker gets it. */
   get holding(): number {
     return this.in.open.size + this.in.spare.size + this.in.successor.size;
   }
@@ -96,7 +96,7 @@ export class OfferBook {
     return permits;
   }
 
-  /** Makes an offer that holds its job, in place of the worker's lapsed one. Returns undefined if no permit is free. */
+  /** Makes an offer that reserves its job, replacing the worker's expired one. Returns undefined if no permit is free. */
   add(job: BacklogJob, worker: Taker, state: OfferState, claimsBefore: number): Offer | undefined {
     const permit = worker.permits === 0 ? 0 : this.permitsOf(worker.periodMs).reserve(worker.permits, job.id);
     if (permit === undefined) return undefined;
@@ -110,7 +110,7 @@ export class OfferBook {
     return offer;
   }
 
-  /** Changes an offer's state. An offer that has let go of its job must not hold it again. */
+  /** Changes an offer's state. An offer that has released its job must not reserve it again. */
   move(offer: Offer, state: OfferState): void {
     const wasHolding = isHolding(offer);
     this.in[offer.state].delete(offer);

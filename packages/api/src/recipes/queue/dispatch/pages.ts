@@ -1,9 +1,9 @@
 /**
  * Reads a long queue in the order in which its jobs start, one page at a time. The store has no index for that order, and earlier releases
- * would not maintain one. So the store sorts: the marks of one priority, or the jobs' own keys for the priority 0.
+ * would not maintain one. So the store sorts: the marker keys of one priority, or the jobs' own keys for the priority 0.
  *
- * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it sorts. etcd and releases before 0.7.0 ignore that filter, so
- * each page is filtered here too.
+ * Quorate leaves out the delayed jobs, those behind others of their group, and those with a negative priority as it sorts. etcd and
+ * releases before 0.7.0 ignore that filter, so each page is filtered here too.
  */
 import type { MessageInit, RangeRequest } from '@quorate/proto';
 import type { CallOptions } from '../../../arguments/call-options.js';
@@ -19,20 +19,20 @@ import { type KeyState, type QueueKeys, stateOf, unparsedJobIn } from '../keys.j
 
 /** Deadline of a read in milliseconds. Sorting a long queue may outlast a client's default, and would then be repeated for ever. */
 export const SORT_DEADLINE_MS = 120_000;
-/** Most pages into which a long queue is cut. The store sorts all jobs for each page, so this number bounds the cost of one job. */
+/** Maximum pages into which a long queue is cut. The store sorts all jobs for each page, so this number bounds the cost of one job. */
 export const PAGES_MAX = 32;
-/** Most keys that one transaction reads. etcd allows 128 operations. */
+/** Maximum keys that one transaction reads. etcd allows 128 operations. */
 const GETS_MAX = 100;
-/** Fewest keys in one read of the priorities. */
+/** Minimum keys in one read of the priorities. */
 const MARKS_MIN = 16;
-/** Number of pages of jobs to pass over, beyond which one scan of the queue costs less than sorting it for each page. */
+/** Number of pages of jobs to skip, beyond which one scan of the queue costs less than sorting it for each page. */
 const PASSED_PAGES_MAX = 8;
-/** Most negative priorities whose marks are followed side by side, by the store's filter or by a scan. */
+/** Maximum number of negative priorities whose jobs the store's filter, or a scan, can exclude at once. */
 const FOLLOWED_PRIORITIES_MAX = 16;
 
 /** Jobs of one priority, from one revision up to another. */
 export interface JobPage {
-  /** The keys of each job that has no delay: its own, and its marks. A mark may have outlived its job. */
+  /** The keys of each job that has no delay: its own, and its markers. A marker may have outlived its job. */
   readonly jobs: readonly (readonly KeyState[])[];
   /** Revision from which the next page begins; undefined for the last page. */
   readonly next: number | undefined;
@@ -100,7 +100,7 @@ export class Pages {
     const canFollow = lower.length <= FOLLOWED_PRIORITIES_MAX && priorities.length < this.#size;
     const delays = await this.#passed([this.#keys.of('delays', ''), this.#keys.behind('')]);
     const marks = await this.#passed(canFollow ? lower.map((each) => this.#keys.priority(each, '')) : []);
-    // Few marks are cheaper to read than to look up for each job.
+    // A few priority markers are cheaper to read all at once than to look up for each job.
     const isFollowed = marks.count >= this.#size;
     const passed = isFollowed ? joined(delays, marks) : delays;
     const sorted = await this.#sorted(priority, from, this.#size, passed);
@@ -116,7 +116,7 @@ export class Pages {
     return { prefixes: prefixes.filter((_, at) => counts[at] !== 0), count: counts.reduce((sum, one) => sum + one, 0) };
   }
 
-  /** Reads the keys of one job, except for its claim and its crashes. Only the job's value tells where its mark is. */
+  /** Reads the keys of one job, except for its claim and its crashes. Only the job's value gives the key of its priority marker. */
   async job(id: string): Promise<readonly KeyState[]> {
     const keys = this.#keys;
     const job = await this.#store.kv.get(keys.of('jobs', id), this.#call);
@@ -157,7 +157,7 @@ export class Pages {
     };
   }
 
-  /** Returns the ids of the jobs with a negative priority that were added between two revisions. Higher priorities have had their turn. */
+  /** Returns the ids of the jobs with a negative priority that were added between two revisions. Higher priorities are already loaded. */
   async #lowerBetween(minModRevision: number, maxModRevision: number): Promise<ReadonlySet<string | undefined>> {
     const range = prefixRange(octets(`${this.#keys.priorities}-`));
     const { keyValues } = await this.#range({ ...range, minModRevision, maxModRevision });
@@ -171,14 +171,14 @@ export class Pages {
         : ({ sortTarget: 'MOD', minModRevision: from, maxModRevision: to } as const);
     const range = prefixRange(octets(this.#prefixOf(priority)));
     const request = { ...range, ...order, sortOrder: 'ASCEND', limit } as const;
-    // The filter costs the store a lookup for each job, so it pays only if the jobs to pass over could fill a page.
+    // The filter costs the store a lookup for each job, so it pays only if the jobs to skip could fill a page.
     const others = (): Promise<RangeResult> => this.#range({ ...request, unlessUnder: passed.prefixes.map(octets) });
     const filtered = passed.count < this.#size ? undefined : await this.#filter.use(others);
     const { keyValues, more } = filtered ?? (await this.#range(request));
     return { found: keyValues.map(stateOf), more };
   }
 
-  /** Like #sorted(), but sorts here, and leaves out each job whose id is also found below one of the prefixes `passed`. */
+  /** Like #sortInStore(), but sorts in this process, and leaves out each job whose id is also found below an `excluded` prefix. */
   async #scanned(priority: number, from: number, passed: readonly string[]): Promise<Sorted> {
     const others = passed.map((prefix) => ({ ids: this.#ids(prefix), id: '' as string | undefined }));
     let [found, more] = [[] as KeyState[], false];
@@ -242,7 +242,7 @@ export class Pages {
   }
 }
 
-/** Returns the first key after the folder that ends at the key's next slash from the index `from` on. */
+/** Returns the first key after all keys that share this key's prefix, up to its next slash from the index `from` on. */
 export function afterFolder(key: Uint8Array, from: number): Uint8Array {
   const slash = key.indexOf(0x2f, from);
   if (slash !== -1) return prefixRange(key.subarray(0, slash + 1)).rangeEnd;

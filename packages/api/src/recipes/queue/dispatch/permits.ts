@@ -18,7 +18,7 @@ export class Permits {
     return this.#taken.size + this.#offered.size;
   }
 
-  /** Records a change of a permit's key. Returns the id of the job whose offer the change has spoilt, if any. */
+  /** Records a change of a permit's key. Returns the id of the job whose offer the change has invalidated, if any. */
   see(permit: number, isTaken: boolean): string | undefined {
     if (isTaken) this.#taken.add(permit);
     else this.#taken.delete(permit);

@@ -9,7 +9,7 @@ export interface Rank {
 }
 
 export interface Ranked extends Rank {
-  /** Revision since which the job has been ready. It is later than `rankRevision` for a job that has *rejoined* the line. */
+  /** Revision since which the job has been ready. It is later than `rankRevision` for a job that was requeued. */
   readonly readyRevision: number;
   /** Orders the jobs that one transaction has added. */
   readonly id: string;
@@ -18,7 +18,7 @@ export interface Ranked extends Rank {
 }
 
 export const NOT_READY = -1;
-/** Most jobs that first() passes over, so that a worker that declines every job cannot keep a member busy. */
+/** Maximum jobs that first() skips, so that a worker that declines every job cannot keep a member busy. */
 const PASSED_MAX = 1_024;
 
 export function byPriorityAndAge(one: Rank, other: Rank): number {
@@ -42,7 +42,7 @@ export function hasRejoined(job: Ranked): boolean {
 const isBefore = (one: Ranked, other: Ranked): boolean => byTurn(one, other) < 0;
 
 export class ReadyJobs<Job extends Ranked> {
-  /** Number of the jobs that have rejoined. */
+  /** Number of jobs in the heap that were requeued, for example after a delay. */
   rejoined = 0;
   readonly #heap = new Heap<Job>(isBefore);
 
@@ -50,7 +50,7 @@ export class ReadyJobs<Job extends Ranked> {
     return this.#heap.size;
   }
 
-  /** Returns the first job that suits. After PASSED_MAX others, it settles for a later job or none. */
+  /** Returns the first eligible job. After skipping SKIPPED_MAX others, it settles for a later job or none. */
   first(suits: (job: Job) => boolean): Job | undefined {
     const { items } = this.#heap;
     const indexes = [0];

@@ -5,7 +5,7 @@
 import type { BacklogJob } from './backlog-job.js';
 import { NOT_READY, type ReadyJobs } from './ready-jobs.js';
 
-/** Most jobs in a batch for each open offer. Other dispatchers probably have as many offers to stay clear of. */
+/** Maximum jobs in a batch for each open offer. Other dispatchers probably have as many offers to stay clear of. */
 const BATCH_PER_OFFER = 64;
 
 export class Spread {
@@ -27,7 +27,7 @@ export class Spread {
 
   /** Returns the job to offer instead of `first`, or `first` itself. */
   choose(first: BacklogJob, suits: (job: BacklogJob) => boolean): BacklogJob {
-    // A worker may have cleared its process for a job that has crashed (suspects.ts).
+    // A worker may have drained its process to run this crashed job alone (suspects.ts).
     if (this.#jobs === 0 || first.hasCrashed) return first;
     if (this.#batch.length === 0) {
       const front = this.#ready.front(Math.min(this.#jobs + 1, this.#ready.size / 2));
